@@ -168,8 +168,8 @@ internal sealed class PluginHost : IController
                     try
                     {
                         await context.Client.PatchAsync(
-                            head, null, PatchKind.Merge, JsonSerializer.SerializeToUtf8Bytes(state.ToPatch()), WriteQuery.Default,
-                            cancellationToken);
+                            head, null, PatchKind.Merge, JsonSerializer.SerializeToUtf8Bytes(state.ToPatch()),
+                            WriteQuery.Default, cancellationToken);
                     }
                     catch (Exception rejection) when (!cancellationToken.IsCancellationRequested)
                     {

@@ -153,8 +153,9 @@ internal static class OwnedChildren
                     childNamespace.Length == 0
                         ? $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" needs metadata.namespace: its owner"
                             + " is cluster-scoped"
-                        : $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is in namespace \"{childNamespace}\", but its"
-                            + $" owner is in \"{owner.Owner.Namespace}\": they must be in the same namespace");
+                        : $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is in namespace"
+                            + $" \"{childNamespace}\", but its owner is in \"{owner.Owner.Namespace}\": they must be"
+                            + " in the same namespace");
             }
         }
         else if (owner.Owner.Namespace is not null)

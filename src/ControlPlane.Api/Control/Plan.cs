@@ -67,8 +67,8 @@ public sealed class Plan
 
     /// <summary>
     /// Calls an external system, such as DNS, a cloud API or a database. The runtime makes the call once per input and
-    /// then reconciles the object again, with the result available from <see cref="World.CallResult"/>. It is safe to add
-    /// the same call on every reconcile.
+    /// then reconciles the object again, with the result available from <see cref="World.CallResult"/>. It is safe to
+    /// add the same call on every reconcile.
     /// </summary>
     /// <param name="key">Identifies the call among this object's calls.</param>
     /// <param name="input">Everything that the result depends on. Include the date to repeat the call daily.</param>

@@ -114,8 +114,8 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
             rules.Add(rule);
             if (!rule.UsesOldSelf || uncorrelatableList is null) continue;
             errors.Invalid($"{place}.rule", Fields.Show(entry.Text("rule")),
-                $"oldSelf cannot be used on the uncorrelatable portion of the schema within {uncorrelatableList}: set that"
-                + " list's x-kubernetes-list-type to map, or put the rule on the list itself");
+                $"oldSelf cannot be used on the uncorrelatable portion of the schema within {uncorrelatableList}:"
+                + " set that list's x-kubernetes-list-type to map, or put the rule on the list itself");
         }
 
         return rules.ToImmutable();

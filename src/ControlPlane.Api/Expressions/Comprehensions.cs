@@ -3,7 +3,9 @@ namespace ControlPlane.Api.Expressions;
 /// <summary>The comprehension macros, which iterate over a list or map.</summary>
 /// <param name="range">The list or map.</param>
 /// <param name="slot">The slot of the iteration variable, which holds a list element or map key.</param>
-/// <param name="hasTwoVariables">Whether there are two variables: the index or key, and the value in the next slot.</param>
+/// <param name="hasTwoVariables">
+/// Whether there are two variables: the index or key, and the value in the next slot.
+/// </param>
 internal sealed class Comprehensions(Evaluator range, int slot, bool hasTwoVariables)
 {
     /// <summary>Implements <c>all</c> and <c>exists</c>.</summary>

@@ -53,8 +53,8 @@ internal sealed class CorsPolicy(IReadOnlyCollection<string> allowed)
     }
 
     /// <summary>
-    /// Like <see cref="RequireAllowedOrigin"/>, but accepts WebSockets from client libraries, some of which must send an
-    /// arbitrary <c>Origin</c>.
+    /// Like <see cref="RequireAllowedOrigin"/>, but accepts WebSockets from client libraries, some of which must send
+    /// an arbitrary <c>Origin</c>.
     /// </summary>
     /// <exception cref="ApiException">403 if a browser's origin is not allowed.</exception>
     public void RequireAllowedBrowser(HttpContext http)

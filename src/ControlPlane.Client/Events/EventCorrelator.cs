@@ -32,8 +32,8 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
         ClearWhenFull();
         if (!IsAllowed($"{component}|{occurrence.Uid}|{occurrence.About}", now)) return null;
 
-        var aggregateKey =
-            $"{component}|{run}{occurrence.Uid}|{occurrence.About}|{occurrence.FieldPath}{occurrence.Type}|{occurrence.Reason}";
+        var aggregateKey = $"{component}|{run}{occurrence.Uid}|{occurrence.About}|{occurrence.FieldPath}"
+            + $"{occurrence.Type}|{occurrence.Reason}";
         var isCombined = IsCombined(aggregateKey, occurrence.Message, now);
         var key = isCombined ? aggregateKey : $"{aggregateKey}|{occurrence.Message}";
         var message = isCombined ? $"(combined from similar events): {occurrence.Message}" : occurrence.Message;

@@ -36,7 +36,8 @@ internal sealed class YamlComposer
 
     /// <param name="isLibYaml">Whether to parse with <see cref="LibYamlParser"/>.</param>
     /// <param name="positions">
-    /// If not null, receives the position of every field in the document selected by <see cref="PositionsDocumentIndex"/>.
+    /// If not null, receives the position of every field in the document selected by
+    /// <see cref="PositionsDocumentIndex"/>.
     /// </param>
     public YamlComposer(
         string text, string file, bool isLibYaml, Dictionary<string, (long Line, long Column)>? positions = null)

@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace ControlPlane.Dashboard.Live;
 
 /// <summary>
-/// Handles <c>POST /do?at=ADDRESS</c>, which performs an action. Returns an <see cref="ActionResponse"/> or a plain-text
-/// error.
+/// Handles <c>POST /do?at=ADDRESS</c>, which performs an action. Returns an <see cref="ActionResponse"/> or a
+/// plain-text error.
 /// </summary>
 internal sealed class ActionEndpoint(ActionRunner runner)
 {

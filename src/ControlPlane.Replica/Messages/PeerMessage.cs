@@ -37,7 +37,9 @@ internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
     public sealed record ReadIndexResponse(
         ReplicaId From, ReplicaId To, ulong Incarnation, ulong RequestNumber, LogIndex? Index) : PeerMessage(From, To);
 
-    /// <summary>A membership change forwarded to the leader. The sender never reuses <paramref name="RequestNumber"/>.</summary>
+    /// <summary>
+    /// A membership change forwarded to the leader. The sender never reuses <paramref name="RequestNumber"/>.
+    /// </summary>
     public sealed record MembershipChangeRequest(
         ReplicaId From, ReplicaId To, ulong Incarnation, ulong RequestNumber, MembershipRequest Request)
             : PeerMessage(From, To);

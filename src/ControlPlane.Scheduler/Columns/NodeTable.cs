@@ -66,8 +66,8 @@ public sealed class NodeTable
     public int ResourceCount => _resourceNames.Count;
 
     /// <summary>
-    /// Incremented whenever a node is added or removed or its attributes change. <see cref="ChangedAttributes"/> returns the
-    /// affected rows.
+    /// Incremented whenever a node is added or removed or its attributes change. <see cref="ChangedAttributes"/>
+    /// returns the affected rows.
     /// </summary>
     public int AttributesVersion => _attributesVersionBase + _attributeChanges.Count;
 

@@ -12,7 +12,8 @@ internal static class CompletionCommand
     private const string Bash = """
         _controlplane() {
           local IFS=$'\n'
-          COMPREPLY=( $(compgen -W "$(controlplane "[suggest:$COMP_POINT]" "$COMP_LINE" 2>/dev/null)" -- "${COMP_WORDS[COMP_CWORD]}") )
+          COMPREPLY=( $(compgen -W "$(controlplane "[suggest:$COMP_POINT]" "$COMP_LINE" 2>/dev/null)" \
+            -- "${COMP_WORDS[COMP_CWORD]}") )
         }
         complete -o default -F _controlplane controlplane
         """;

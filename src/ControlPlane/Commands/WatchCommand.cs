@@ -109,7 +109,8 @@ internal static class WatchCommand
                 var texts = _columns.Where(column => column.Index < cells.Count)
                     .Select(column => $"{column.Name}={Cell(cells[column.Index])}");
                 terminal.Out.WriteLine($"{terminal.Colorize($"{DateTime.Now:HH:mm:ss}", Color.Gray)} "
-                    + $"{terminal.Colorize(sign, color)} {terminal.Colorize(name, Color.Cyan)}  {string.Join("  ", texts)}");
+                    + $"{terminal.Colorize(sign, color)} {terminal.Colorize(name, Color.Cyan)}  "
+                    + string.Join("  ", texts));
             }
 
             terminal.Out.Flush();

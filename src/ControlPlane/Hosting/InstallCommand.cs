@@ -67,7 +67,9 @@ internal static class InstallCommand
     }
 
     /// <summary>Returns the text of the unit file. Pure.</summary>
-    /// <param name="directory">The working directory, so that relative paths in the arguments keep their meaning.</param>
+    /// <param name="directory">
+    /// The working directory, so that relative paths in the arguments keep their meaning.
+    /// </param>
     internal static string Unit(string what, string executable, string directory, IReadOnlyList<string> arguments)
     {
         var line = string.Join(' ', new[] { executable, what }.Concat(arguments).Select(Quoted));

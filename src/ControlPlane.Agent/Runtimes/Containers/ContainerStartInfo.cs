@@ -39,7 +39,9 @@ internal sealed record ContainerStartInfo
     /// <summary>A process whose PID namespace the container joins, or null to join none.</summary>
     public int? TargetPid { get; init; }
 
-    /// <summary>Whether the container uses the host's PID namespace. Ignored if <see cref="TargetPid"/> is set.</summary>
+    /// <summary>
+    /// Whether the container uses the host's PID namespace. Ignored if <see cref="TargetPid"/> is set.
+    /// </summary>
     public bool HasHostPid { get; init; }
 
     /// <summary>The IPC namespace file to join, or null for the host's namespace.</summary>

@@ -8,7 +8,8 @@ namespace ControlPlane.Agent.Runtimes.Containers;
 /// <summary>Builds the syscall scripts that set up a container and execute its command.</summary>
 /// <remarks>
 /// File descriptors of the interpreter: 0 stdin, 1 the log, 2 the write end of stdin, 3 the script, 4
-/// <see cref="ReportDescriptor"/>, 5 <see cref="StatusDescriptor"/>, 6 and 7 the output pipe or the two sides of the PTY.
+/// <see cref="ReportDescriptor"/>, 5 <see cref="StatusDescriptor"/>, 6 and 7 the output pipe or the two sides of the
+/// PTY.
 /// </remarks>
 internal static class ContainerSyscalls
 {

@@ -5,8 +5,8 @@ using ControlPlane.Agent.Linux;
 namespace ControlPlane.Agent.Runtimes.Containers;
 
 /// <summary>
-/// An executable with about 100 bytes of code that reads a <see cref="SyscallScript"/> from descriptor 3 and executes it. It
-/// exists only in a sealed memfd.
+/// An executable with about 100 bytes of code that reads a <see cref="SyscallScript"/> from descriptor 3 and executes
+/// it. It exists only in a sealed memfd.
 /// </summary>
 internal static class SyscallInterpreter
 {

@@ -5,9 +5,9 @@ using ControlPlane.Agent.Linux;
 namespace ControlPlane.Agent.Runtimes.Containers;
 
 /// <summary>
-/// A sequence of system calls encoded as data, which <see cref="SyscallInterpreter"/> executes in a separate process. The
-/// agent cannot make them itself: only a process inside a new PID namespace can mount its <c>/proc</c>, and .NET cannot
-/// fork.
+/// A sequence of system calls encoded as data, which <see cref="SyscallInterpreter"/> executes in a separate process.
+/// The agent cannot make them itself: only a process inside a new PID namespace can mount its <c>/proc</c>, and .NET
+/// cannot fork.
 /// </summary>
 /// <remarks>
 /// <code>

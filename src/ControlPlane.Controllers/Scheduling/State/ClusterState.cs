@@ -110,8 +110,8 @@ internal sealed class ClusterState
     }
 
     /// <summary>
-    /// Chooses nodes for pending pods and assumes the placements until <see cref="FinishBinding"/> or the watch reports the
-    /// result.
+    /// Chooses nodes for pending pods and assumes the placements until <see cref="FinishBinding"/> or the watch reports
+    /// the result.
     /// </summary>
     /// <returns>The pods that were placed, or null if no pending pod could be tried.</returns>
     public List<ScheduledPod>? Place(int placementsMax)
@@ -162,7 +162,10 @@ internal sealed class ClusterState
 
         for (var line = 0; line < lines.Count; line++)
         {
-            foreach (var index in lines[line].RejectedGangs) candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(this);
+            foreach (var index in lines[line].RejectedGangs)
+            {
+                candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(this);
+            }
         }
 
         return placed;

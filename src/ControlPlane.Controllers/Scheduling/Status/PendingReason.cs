@@ -92,7 +92,8 @@ internal sealed record PendingReason(string Text, string Advice)
             shortage => $"{shortage.Resource} {Format(shortage.Resource, shortage.Free)}");
         var facts = shortages.Select(shortage => $"requests {Format(shortage.Resource, shortage.Requested)}, "
             + $"the largest node has {Format(shortage.Resource, shortage.Largest)}");
-        return $"It would run on {nearest.NodeName} with {string.Join(" and ", suggestions)} ({string.Join("; ", facts)}).";
+        return $"It would run on {nearest.NodeName} with {string.Join(" and ", suggestions)} "
+            + $"({string.Join("; ", facts)}).";
     }
 
     // Converts the "node(s)" wording of Kubernetes to the singular.
