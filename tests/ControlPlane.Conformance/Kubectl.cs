@@ -19,6 +19,8 @@ internal sealed class Kubectl
         _homeDirectory = home;
     }
 
+    public string BinaryPath => _path;
+
     /// <summary>The newest version in every run, and older ones only with the slow tests.</summary>
     public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Newest), Slow("1.32")];
 

@@ -1,0 +1,85 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Harness;
+using ControlPlane.Tests.Architecture;
+
+namespace ControlPlane.Conformance;
+
+/// <summary>
+/// Runs the <c>console</c> blocks of docs/getting-started.md. The page's <c>sh</c> block builds and installs the binary
+/// and is not run here; <c>.ci/long packages</c> tests building and installing.
+/// </summary>
+public sealed partial class GettingStartedTests
+{
+    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
+
+    [Theory]
+    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
+    public async Task Every_command_succeeds_and_prints_what_the_page_shows(string version)
+    {
+        var steps = ConsoleBlock().Matches(Repository.Read("docs/getting-started.md"))
+            .SelectMany(block => Prompt().Split(block.Groups["text"].Value).Skip(1))
+            .Select(step => step.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+            .Select(lines => (Command: lines[0], Output: lines[1..])).ToList();
+        Assert.StartsWith("controlplane dev ", steps[0].Command);
+        Assert.Contains(steps, step => step.Command.StartsWith("kubectl logs ") && step.Output.Length > 0);
+
+        using var scratch = new Scratch();
+        var kubectl = await Kubectl.FindAsync(version, kubeconfig: "", scratch);
+        Directory.CreateDirectory(scratch["bin"]);
+        File.CreateSymbolicLink(scratch["bin/kubectl"], kubectl.BinaryPath);
+        File.CreateSymbolicLink(scratch["bin/controlplane"], BinaryProcess.BinaryPath);
+        Directory.CreateSymbolicLink(scratch["manifests"], Path.Combine(Repository.Root, "manifests"));
+        var environment = new Dictionary<string, string>
+        {
+            ["PATH"] = $"{scratch["bin"]}:{Environment.GetEnvironmentVariable("PATH")}",
+            ["HOME"] = scratch["home"],
+            // Override the inherited values, so that only the page's commands select the cluster and the runtime.
+            ["KUBECONFIG"] = "",
+            ["CONTROLPLANE_RUNTIME"] = "",
+        };
+
+        // The default ports may be in use.
+        await using var dev = BinaryProcess.Start("bash", scratch.DirectoryPath, environment,
+            ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0"]);
+        await dev.WaitForLineAsync("Dashboard: ", Deadline);
+        AssertPrints(steps[0].Command, steps[0].Output, dev.Output);
+
+        // Each command gets its own shell, so earlier exports are repeated.
+        var exports = "";
+        foreach (var (command, output) in steps.Skip(1))
+        {
+            var finished = await BinaryProcess.RunAsync(
+                "bash", scratch.DirectoryPath, environment, ["-euo", "pipefail", "-c", exports + command], Deadline);
+            Assert.True(finished.ExitCode == 0, $"{command}: {finished}");
+            AssertPrints(command, output, finished.Output);
+            if (command.StartsWith("export ")) exports += command + "\n";
+        }
+
+        dev.Interrupt();
+        Assert.Equal(0, await dev.WaitForExitAsync(Deadline));
+    }
+
+    // An ellipsis matches any text. Ports and column widths may differ.
+    private static void AssertPrints(string command, string[] expected, string actual)
+    {
+        var lines = actual.Split('\n').Select(Normalize).ToList();
+        foreach (var line in expected)
+        {
+            var pattern = $"^{Regex.Escape(Normalize(line)).Replace("…", ".*")}$";
+            Assert.True(lines.Exists(printed => Regex.IsMatch(printed, pattern)),
+                $"`{command}` did not print \"{line}\", but:\n{actual}");
+        }
+
+        static string Normalize(string line) =>
+            LoopbackAddress().Replace(string.Join(' ', line.Split(' ', StringSplitOptions.RemoveEmptyEntries)), "HOST");
+    }
+
+    [GeneratedRegex("^```console\n(?<text>.*?)^```", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex ConsoleBlock();
+
+    [GeneratedRegex(@"^\$ ", RegexOptions.Multiline)]
+    private static partial Regex Prompt();
+
+    [GeneratedRegex(@"127\.0\.0\.1:\d+")]
+    private static partial Regex LoopbackAddress();
+}
