@@ -22,8 +22,7 @@ internal static class Eventually
             var pauseMs = Math.Clamp(2 * (clock.Elapsed - polledAt).TotalMilliseconds, PauseMsMin, PauseMsMax);
             // Poll for the last time exactly at the deadline, so that a pause does not extend it.
             var leftMs = Math.Max(1, (deadline - clock.Elapsed).TotalMilliseconds);
-            using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(Math.Min(pauseMs, leftMs)));
-            await pause.WaitForNextTickAsync();
+            await Task.Delay(TimeSpan.FromMilliseconds(Math.Min(pauseMs, leftMs)));
         }
     }
 }

@@ -88,14 +88,17 @@ internal sealed class TestAgent : IAsyncDisposable
         return (JsonObject)Pod(pod)!["status"]!;
     }
 
-    public static async Task UntilAsync(Func<bool> holds, Func<string> dump)
+    public static Task UntilAsync(Func<bool> holds, Func<string> dump) =>
+        PollAsync(() => Task.FromResult(holds()), dump, WaitTimeout);
+
+    /// <summary>Polls until a condition holds. On timeout, fails with the result of <paramref name="dump"/>.</summary>
+    public static async Task PollAsync(Func<Task<bool>> holds, Func<string> dump, TimeSpan timeout)
     {
         var waited = Stopwatch.StartNew();
-        using var pulse = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        while (!holds())
+        while (!await holds())
         {
-            Assert.True(waited.Elapsed < WaitTimeout, $"waited in vain: {dump()}");
-            await pulse.WaitForNextTickAsync();
+            Assert.True(waited.Elapsed < timeout, $"timed out: {dump()}");
+            await Task.Delay(10);
         }
     }
 

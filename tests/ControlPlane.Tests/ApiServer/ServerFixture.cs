@@ -6,6 +6,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Writes;
+using ControlPlane.Hosting;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.ApiServer;
@@ -58,6 +59,7 @@ public sealed class ServerFixture : IAsyncLifetime
             [NobodyToken] = new("joe", []),
         },
         AuthorityPem = "-----BEGIN CERTIFICATE-----\n",
+        Yaml = new YamlCodec(),
     };
 
     /// <param name="token">Null for no credentials.</param>

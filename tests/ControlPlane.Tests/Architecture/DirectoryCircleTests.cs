@@ -33,10 +33,6 @@ public sealed partial class DirectoryCircleTests
         Assert.Empty(CircleIn(UsesIn([sources[0], sources[2]])));
     }
 
-    internal static IReadOnlyList<string> ProjectsWithCircles() =>
-        [.. Repository.Files("src", ".csproj")
-            .Select(path => Path.GetFileNameWithoutExtension(path)).Where(project => CircleOf(project).Count > 0)];
-
     private static IReadOnlyList<string> CircleOf(string project) =>
         CircleIn(UsesIn(
             [.. Repository.Files($"src/{project}", ".cs").Select(path => new Source(path, Repository.Read(path)))]));

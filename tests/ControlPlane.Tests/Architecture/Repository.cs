@@ -12,8 +12,9 @@ internal static class Repository
 
     public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 
-    /// <summary>Files under <paramref name="directory"/> whose name ends with one of <paramref name="endings"/>, as paths
-    /// from the root.</summary>
+    /// <summary>
+    /// Returns the root-relative paths of the files under a directory that end with one of <paramref name="endings"/>.
+    /// </summary>
     public static IEnumerable<string> Files(string directory, params string[] endings)
     {
         var start = Path.Combine(Root, directory);

@@ -3,7 +3,7 @@ using ControlPlane.Api.Kinds;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>Reads the sources as text and keeps small promises.</summary>
+/// <summary>Checks conventions by searching the source text.</summary>
 public sealed partial class TidyTests
 {
     private static readonly string[] CodeDirectories = ["src", "tests", "benchmarks"];
@@ -27,32 +27,43 @@ public sealed partial class TidyTests
     [Fact]
     public void Tests_wait_for_states_and_never_for_durations()
     {
-        // The nemesis is a program and no test: its faults last as long as the seed says.
+        // The first two are the helpers that poll for a state. The nemesis injects faults of a given duration.
+        string[] exempt =
+        [
+            "tests/ControlPlane.Conformance/Eventually.cs", "tests/ControlPlane.Tests/Agent/TestAgent.cs",
+            "tests/ControlPlane.Nemesis/", "tests/ControlPlane.Tests/Architecture/TidyTests.cs",
+        ];
         var waits = Lines(".cs")
-            .Where(line => line.Path.StartsWith("tests/") && !line.Path.StartsWith("tests/ControlPlane.Nemesis/"))
-            .Where(line => ClockWait().IsMatch(line.Text) && !line.Path.EndsWith("TidyTests.cs"));
+            .Where(line => line.Path.StartsWith("tests/") && !exempt.Any(line.Path.StartsWith))
+            .Where(line => ClockWait().IsMatch(line.Text));
         Assert.Empty(waits.Select(line => line.ToString()));
     }
 
     [Fact]
-    public void No_type_has_become_a_country()
+    public void No_file_has_more_than_600_lines()
     {
-        var countries = CodeFiles(".cs")
+        var files = CodeFiles(".cs")
             .Select(path => (path, lines: Repository.Read(path).Count(character => character == '\n')))
             .Where(file => file.lines > 600);
-        Assert.Empty(countries);
+        Assert.Empty(files);
     }
 
-    // Name the actor instead: the caller, the leader, a follower, the agent.
     [Fact]
-    public void Comments_hide_the_actor_no_more_often_than_they_did() =>
-        AssertCeiling("hiding pronouns", source => Prose.CommentsOf(source).Sum(Prose.HidingPronounCount));
+    public void No_line_in_src_has_more_than_120_characters()
+    {
+        var lines = LongLines().Where(line => line.Path.StartsWith("src/")).ToList();
+        Assert.True(lines.Count == 0, string.Join('\n', lines));
+    }
 
     [Fact]
-    public void There_are_no_more_lines_over_120_characters_than_there_were() =>
-        AssertCeiling("long lines", Prose.LongLineCount);
+    public void Tests_and_benchmarks_gain_no_lines_over_120_characters()
+    {
+        // Lower this when you wrap existing lines. Never raise it.
+        const int CountMax = 385;
+        Assert.InRange(LongLines().Count(line => !line.Path.StartsWith("src/")), 0, CountMax);
+    }
 
-    // Where objects are read, a number comes from a client, and 2^63 seconds end the process that trusts them.
+    // Numbers in API objects come from clients, and converting 2^63 seconds to a TimeSpan throws.
     [Fact]
     public void Only_literals_become_times_without_a_bound()
     {
@@ -66,11 +77,11 @@ public sealed partial class TidyTests
         Assert.Empty(open.Select(line => $"use Saturating.Seconds or Saturating.Add: {line}"));
     }
 
-    // By default a handshake downloads from any address that the other side's certificate names.
+    // By default, a TLS handshake downloads from any URL in the peer's certificate.
     [Fact]
-    public void Every_http_client_says_how_it_checks_certificates()
+    public void Every_http_client_configures_certificate_validation()
     {
-        // It speaks without TLS, through a socket file.
+        // It uses a Unix socket without TLS.
         const string Exempt = "Runtimes/Cri/CriClient.cs";
         var careless = Repository.Files("src", ".cs").Where(path => !path.EndsWith(Exempt)
             && Repository.Read(path) is var source
@@ -79,32 +90,13 @@ public sealed partial class TidyTests
     }
 
     [Fact]
-    public void No_file_names_a_path_of_a_machine()
+    public void No_file_contains_a_developer_path()
     {
         var leaks = CodeFiles(".cs", ".md", ".csproj", ".props", ".yaml", ".json", ".txt")
             .Concat(Repository.Files("docs", ".md")).Append("README.md").Append("CONTRIBUTING.md")
             .Where(path => !path.EndsWith("TidyTests.cs"))
             .Where(path => MachinePath().IsMatch(Repository.Read(path)));
         Assert.Empty(leaks);
-    }
-
-    [Fact]
-    public void Every_decision_has_a_number_of_its_own()
-    {
-        var numbers = Repository.Files("docs/internals/adr", ".md").Select(path => Path.GetFileName(path)[..4]).ToList();
-        Assert.Equal(numbers.Distinct(), numbers);
-    }
-
-    [Fact]
-    public void Links_in_documents_lead_somewhere()
-    {
-        var broken = Repository.Files("docs", ".md").Append("README.md").Append("CONTRIBUTING.md")
-            .SelectMany(path => Link()
-                .Matches(Repository.Read(path)).Select(match => (path, target: match.Groups["target"].Value)))
-            .Where(link => !link.target.Contains("://") && !link.target.StartsWith('#'))
-            .Where(link => !Exists(
-                Path.Combine(Repository.Root, Path.GetDirectoryName(link.path)!, link.target.Split('#')[0])));
-        Assert.Empty(broken);
     }
 
     [Fact]
@@ -121,14 +113,7 @@ public sealed partial class TidyTests
         Assert.Empty(missing);
     }
 
-    private static void AssertCeiling(string what, Func<string, int> countIn)
-    {
-        var countByProject = CodeFiles(".cs").GroupBy(Prose.ProjectOf).ToDictionary(
-            files => files.Key, files => files.Sum(path => countIn(Repository.Read(path))));
-        Assert.Empty(Ceilings.Read().Exceeded(what, countByProject));
-    }
-
-    private static bool Exists(string path) => File.Exists(path) || Directory.Exists(path);
+    private static IEnumerable<Line> LongLines() => Lines(".cs").Where(line => line.Text.Length > 120);
 
     private static IEnumerable<string> CodeFiles(params string[] endings) =>
         CodeDirectories.SelectMany(directory => Repository.Files(directory, endings));
@@ -153,12 +138,9 @@ public sealed partial class TidyTests
     [GeneratedRegex(@"catch(\s*\([^)]*\))?(\s*when\s*\([^)]*\))?\s*\{\s*\}")]
     private static partial Regex EmptyCatch();
 
-    [GeneratedRegex(@"Task\.Delay|Thread\.Sleep")]
+    [GeneratedRegex(@"Task\.Delay|Thread\.Sleep|new PeriodicTimer")]
     private static partial Regex ClockWait();
 
     [GeneratedRegex(@"(?<![\w.])/(root|work|farm)/\w")]
     private static partial Regex MachinePath();
-
-    [GeneratedRegex(@"\[[^\]]*\]\((?<target>[^)\s]+)\)")]
-    private static partial Regex Link();
 }

@@ -97,8 +97,7 @@ public sealed class PullFaultTests
         registry.Intercept = async (context, content) =>
         {
             if (!content.SequenceEqual(Image.Layers[0])) return false;
-            using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
-            while (rig.Store.MissingLayers(config).Count > 1) await poll.WaitForNextTickAsync(context.RequestAborted);
+            await TestAgent.UntilAsync(() => rig.Store.MissingLayers(config).Count <= 1, () => "the other layers");
             context.Response.StatusCode = 503;
             return true;
         };

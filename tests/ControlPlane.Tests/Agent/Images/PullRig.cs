@@ -62,21 +62,22 @@ internal sealed class PullRig : IAsyncDisposable
     /// <returns>Null if stopped.</returns>
     public async Task<StoredImage?> PollAsync(Pod pod, Func<ImageMissingException, bool> stop)
     {
-        using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
-        do
+        StoredImage? image = null;
+        await TestAgent.PollAsync(IsDoneAsync, () => "the image is still being pulled", TimeSpan.FromMinutes(1));
+        return image;
+
+        async Task<bool> IsDoneAsync()
         {
             try
             {
-                return await Images.FindAsync(pod, 0);
+                image = await Images.FindAsync(pod, 0);
+                return true;
             }
             catch (ImageMissingException missing)
             {
-                if (stop(missing)) return null;
+                return stop(missing);
             }
         }
-        while (await poll.WaitForNextTickAsync(deadline.Token));
-        return null;
     }
 
     /// <summary>Runs one pull. Returns null if it failed.</summary>

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using ControlPlane.Tests.ApiServer.Transcripts;
 
 namespace ControlPlane.Tests.ApiServer.Http;
@@ -81,8 +82,6 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
         foreach (var step in Transcript.Steps(Transcript.Case("lists", "forms of an answer")))
         {
             var request = (JsonObject)step["request"]!;
-            // YAML needs the codec that the executable supplies.
-            if (request["accept"]?.ToString() == "application/yaml") continue;
             var (code, response) = await Transcript.SendAsync(server.Server, request);
             Assert.True(step["status"]!.GetValue<int>() == code, $"{request}: {code} {response?.ToJsonString()}");
             var expected = step["answer"]!.DeepClone();
@@ -92,10 +91,20 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
                 continue;
             }
 
+            if (request["accept"]?.ToString() == "application/yaml")
+            {
+                Assert.Equal(Masked(expected), Masked(response!));
+                continue;
+            }
+
             // The recorded server had two more objects.
             if (expected["metadata"] is JsonObject metadata) metadata.Remove("remainingItemCount");
             Transcript.Matches(expected, response, request.ToJsonString());
         }
+
+        // Removes the values that depend on the server, the client or the time.
+        static string Masked(JsonNode yaml) => Regex.Replace(yaml.GetValue<string>(),
+            @"(?<=  (creationTimestamp|resourceVersion|uid): ).*|  managedFields:\n(  [- ] .*\n)*", "");
     }
 
     [Fact]

@@ -89,8 +89,6 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
             """{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"b"}]}}""");
         var scenario = Transcript.Case("refusals", name);
         var request = (JsonObject)scenario["request"]!;
-        // The fixture has no YAML codec.
-        if (request["contentType"]?.ToString() == "application/yaml") return;
         var revision = server.Store.Latest.Revision;
 
         var (code, response) = await Transcript.SendAsync(server, request);

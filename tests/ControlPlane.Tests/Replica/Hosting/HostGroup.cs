@@ -123,18 +123,17 @@ internal sealed class HostGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// Transfers leadership. On a busy host the target may miss the 250 ms timeout, so that rejection is retried twice.
+    /// Raises the election timeout to one second. A leadership transfer must complete within it, and the default of
+    /// this class, 250 ms, is too short on a busy host.
     /// </summary>
+    public static ReplicaOptions WithTimeForTransfers(ReplicaOptions options) => options with { ElectionTicks = 40 };
+
+    /// <summary>Transfers leadership in one attempt. See <see cref="WithTimeForTransfers"/>.</summary>
     public async Task<MembershipOutcome.Done> MoveLeaderAsync(int via, int target)
     {
-        for (var attempt = 1; ; attempt++)
-        {
-            var outcome = await this[via].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);
-            if (outcome is MembershipOutcome.Done done) return done;
-            var isTooSlow = outcome is MembershipOutcome.Rejected { Problem: MembershipProblem.BadTransferee };
-            Assert.True(isTooSlow && attempt < 3, outcome.ToString());
-            await UntilAsync($"s{target} to be heard", () => Member(target, via).UnreachableSince is null);
-        }
+        var outcome = await this[via].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);
+        Assert.True(outcome is MembershipOutcome.Done, outcome.ToString());
+        return (MembershipOutcome.Done)outcome;
     }
 
     public async Task StopAsync(int index)

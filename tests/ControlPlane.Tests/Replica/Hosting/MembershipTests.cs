@@ -40,7 +40,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task A_member_that_missed_a_change_catches_up_from_an_unknown_leader()
     {
-        await using var group = await HostGroup.StartAsync(3);
+        await using var group = await HostGroup.StartAsync(3, HostGroup.WithTimeForTransfers);
         var leader = await group.LeaderAsync();
         var asleep = (leader + 1) % 3;
         await group.UntilAsync(
@@ -77,7 +77,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Leadership_can_be_transferred_through_any_member()
     {
-        await using var group = await HostGroup.StartAsync(3);
+        await using var group = await HostGroup.StartAsync(3, HostGroup.WithTimeForTransfers);
         var leader = await group.LeaderAsync();
         var (asked, target) = ((leader + 1) % 3, (leader + 2) % 3);
         await group.UntilAsync(
