@@ -589,11 +589,7 @@ internal sealed class ReplicaCore
     private void PublishConfiguration()
     {
         if (ReferenceEquals(_publishedConfiguration.Newest, _node.Configuration)
-            && ReferenceEquals(_publishedConfiguration.Committed, _membership.Committed))
-        {
-            return;
-        }
-
+            && ReferenceEquals(_publishedConfiguration.Committed, _membership.Committed)) return;
         _publishedConfiguration = (_node.Configuration, _membership.Committed);
         _io.OnConfigurationChanged(_node.Configuration, _membership.Committed);
         _io.Publish(_membership.Members);

@@ -197,7 +197,7 @@ public sealed class DashboardTests
         Assert.True(Current().Spec.Paused);
 
         Assert.Equal((422, "replicas"), await RejectedAsync(Web, "{'do':'scale','number':-1}", "replicas"));
-        Assert.Equal((409, "no \"fly\""), await RejectedAsync(Web, "{'do':'fly'}", "no \"fly\""));
+        Assert.Equal((409, "\"fly\" is not"), await RejectedAsync(Web, "{'do':'fly'}", "\"fly\" is not"));
         Assert.Equal((400, "body"), await RejectedAsync(Web, "{'number':'x'}", "body"));
         Assert.Equal((404, "not found"),
             await RejectedAsync("/o/apps/deployments/ns/gone", "{'do':'restart'}", "not found"));

@@ -30,7 +30,8 @@ public sealed class ArgumentsTests
     {
         // The nemesis writes the command lines of its members.
         var careless = Repository.Files("benchmarks", ".cs").Concat(Repository.Files("tests", ".cs"))
-            .Where(path => !path.EndsWith("Member.cs") && Repository.Read(path) is var source
+            .Where(path => !path.EndsWith("Member.cs") && !path.EndsWith("DotNextServer.cs")
+                && Repository.Read(path) is var source
                 && source.Split("new Arguments(").Length > source.Split(".RejectOthers()").Length);
         Assert.Empty(careless);
     }

@@ -101,7 +101,7 @@ public sealed class JoiningTests : IAsyncLifetime
             "kubectl delete node taken",
             (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "taken", token))).Message,
             StringComparison.Ordinal);
-        Assert.Contains("node farm-00001 exists already",
+        Assert.Contains("node farm-00001 already exists",
             (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "farm-*", token))).Message,
             StringComparison.Ordinal);
     }

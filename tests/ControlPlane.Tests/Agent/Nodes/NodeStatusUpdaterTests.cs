@@ -74,7 +74,7 @@ public sealed class NodeStatusUpdaterTests
         second.Start();
         await AdvanceUntilAsync(() => second.WhenRegistered.IsCompleted);
         var rejection = await Assert.ThrowsAsync<NodeNameTakenException>(() => second.WhenAccepted);
-        Assert.Contains("node n1 is alive", rejection.Message);
+        Assert.Contains("node n1 is in use by another agent", rejection.Message);
         Assert.Contains("--name", rejection.Message);
         Assert.Equal("agent-1", OwnerOfNode());
     }

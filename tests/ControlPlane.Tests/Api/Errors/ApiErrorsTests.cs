@@ -45,7 +45,8 @@ public sealed partial class ApiErrorsTests
         // ApiErrors itself, and code that forwards an error from a server or agent.
         string[] exempt =
         [
-            "Errors/ApiErrors.cs", "Client/Http/StatusBody.cs", "Logs/AgentConnection.cs", "Sessions/AgentSessions.cs",
+            "Errors/ApiErrors.cs", "Client/Http/StatusBody.cs", "Agents/AgentConnection.cs",
+            "Sessions/AgentSessions.cs",
         ];
         var others = Repository.Files("src", ".cs")
             .Where(file => !exempt.Any(file.EndsWith))
