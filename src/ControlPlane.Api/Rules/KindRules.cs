@@ -152,22 +152,27 @@ public class KindRules
     public virtual bool IsRenewed => false;
 
     /// <summary>The LimitRange constraints that apply to the kind.</summary>
+    [Obsolete("The server's admission plug-ins select their own kinds.")]
     public virtual LimitedAmounts Limited => LimitedAmounts.None;
 
     /// <summary>Whether the server allocates a cluster IP and node ports for each object.</summary>
+    [Obsolete("The server's admission plug-ins select their own kinds.")]
     public virtual bool HasOwnAddress => false;
 
     /// <summary>Whether the server allocates a pod CIDR for each object.</summary>
+    [Obsolete("The server's admission plug-ins select their own kinds.")]
     public virtual bool HasPodRange => false;
 
     /// <summary>
     /// Whether the status holds the namespace's quota usage, which the server updates on every write.
     /// </summary>
+    [Obsolete("The server's admission plug-ins select their own kinds.")]
     public virtual bool CountsItsNamespace => false;
 
     /// <summary>
     /// Whether each object claims unique names for a kind. The server resolves conflicts on every write.
     /// </summary>
+    [Obsolete("The server's admission plug-ins select their own kinds.")]
     public virtual bool NamesKinds => false;
 
     /// <summary>Whether a delete returns the object instead of a <c>Status</c>.</summary>

@@ -15,15 +15,33 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>
 /// Applies a namespace's LimitRange defaults to new pods, and rejects pods and claims outside its bounds.
 /// </summary>
-internal static class LimitRangeAdmission
+internal sealed class LimitRangeAdmission(StoredValueValidator values) : AdmissionPlugin
 {
     private const string Annotation = "kubernetes.io/limit-ranger";
 
+    public override bool Handles(in AdmissionTarget target) => target.Resource == Pod.Resource
+        ? target.CreatesObject || target.Subresource == "resize"
+        : target.Resource == PersistentVolumeClaim.Resource && target.WritesObject;
+
+    public override void Mutate(AdmissionRequest request)
+    {
+        if (request.Resource == Pod.Resource && request.OldObject is null)
+        {
+            Default(request.Object!, request.View, request.Namespace);
+        }
+    }
+
+    public override void Validate(AdmissionRequest request)
+    {
+        if (request.Resource == Pod.Resource) Check(request.Object!, request.View, request.Namespace);
+        else CheckClaim(request.Object!, request.View, request.Namespace);
+    }
+
     /// <summary>Sets missing container requests and limits, and lists them in a pod annotation.</summary>
-    public static void Default(JsonObject pod, StoredValueValidator values, StoreView view, string? @namespace)
+    private void Default(JsonObject pod, StoreView view, string? @namespace)
     {
         var notes = new List<string>();
-        foreach (var item in ItemsOf(values, view, @namespace))
+        foreach (var item in ItemsOf(view, @namespace))
         {
             if (item.Type != "Container") continue;
             foreach (var (list, name) in (
@@ -48,9 +66,9 @@ internal static class LimitRangeAdmission
 
     /// <summary>Validates a pod's resources after defaulting.</summary>
     /// <exception cref="ApiException">403, listing every violated bound.</exception>
-    public static void Check(JsonObject document, StoredValueValidator values, StoreView view, string? @namespace)
+    private void Check(JsonObject document, StoreView view, string? @namespace)
     {
-        var items = ItemsOf(values, view, @namespace).ToList();
+        var items = ItemsOf(view, @namespace).ToList();
         if (items.Count == 0) return;
         var pod = document.Deserialize(Pod.TypeInfo)!;
         var problems = new List<string>();
@@ -74,10 +92,10 @@ internal static class LimitRangeAdmission
 
     /// <summary>Validates a claim's size.</summary>
     /// <exception cref="ApiException">403, listing every violated bound.</exception>
-    public static void CheckClaim(JsonObject document, StoredValueValidator values, StoreView view, string? @namespace)
+    private void CheckClaim(JsonObject document, StoreView view, string? @namespace)
     {
         var problems = new List<string>();
-        foreach (var item in ItemsOf(values, view, @namespace).Where(item => item.Type == "PersistentVolumeClaim"))
+        foreach (var item in ItemsOf(view, @namespace).Where(item => item.Type == "PersistentVolumeClaim"))
         {
             // Claims only have requests, so the request is checked as the limit too.
             var size = Read(document.Deserialize(PersistentVolumeClaim.TypeInfo)!.Spec.Resources.Requests);
@@ -95,8 +113,7 @@ internal static class LimitRangeAdmission
             resource, name, distinct.Count == 1 ? distinct[0] : $"[{string.Join(", ", distinct)}]");
     }
 
-    private static IEnumerable<LimitRangeItem> ItemsOf(
-        StoredValueValidator values, StoreView view, string? @namespace) =>
+    private IEnumerable<LimitRangeItem> ItemsOf(StoreView view, string? @namespace) =>
         values.All<LimitRange>(view, @namespace).SelectMany(found => found.Object.Spec.Limits);
 
     private static void ApplyDefaults(

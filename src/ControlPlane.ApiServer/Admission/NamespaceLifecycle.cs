@@ -1,40 +1,40 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Store;
-using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
 /// <summary>Rejects creates in a namespace that is missing or terminating.</summary>
-internal static class NamespaceLifecycle
+internal sealed class NamespaceLifecycle : AdmissionPlugin
 {
     /// <summary>The namespaces that a server creates at startup if they are missing.</summary>
     public static readonly IReadOnlyList<string> System = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
-    /// <summary>Returns the stored namespace, or null if it is missing or the resource is cluster-scoped.</summary>
-    public static Record? Find(StoreView view, ResourceDescriptor resource, string? @namespace) =>
-        resource.IsNamespaced && @namespace is not null ? view.Find(Namespace.Resource, null, @namespace) : null;
+    public override bool Handles(in AdmissionTarget target) => target.CreatesObject;
 
     /// <exception cref="ApiException">404 when the namespace does not exist, 403 when it is terminating.</exception>
-    public static void AdmitCreate(
-        Record? namespaceRecord, ResourceDescriptor resource, string? @namespace, string name)
+    public override void Mutate(AdmissionRequest request)
     {
-        if (!resource.IsNamespaced) return;
-        if (namespaceRecord is null) throw ApiErrors.NotFound(Namespace.Resource, @namespace ?? "");
+        if (!request.Resource.IsNamespaced) return;
+        var record = request.NamespaceRecord ?? throw ApiErrors.NotFound(Namespace.Resource, request.Namespace ?? "");
         // Skip parsing when the bytes show that the namespace is not terminating, which is the common case.
-        var stored = namespaceRecord.Value.Span;
+        var stored = record.Value.Span;
         if (stored.IndexOf("\"deletionTimestamp\""u8) < 0 && stored.IndexOf("\"Terminating\""u8) < 0) return;
-        var document = StoredObjects.ToDocument(namespaceRecord);
-        if (document.Metadata()["deletionTimestamp"] is null
-            && document.Object("status").Text("phase") != "Terminating")
+        var document = StoredObjects.ToDocument(record);
+        if (document.Metadata()["deletionTimestamp"] is null && document.Text("status", "phase") != "Terminating")
         {
             return;
         }
 
-        throw ApiErrors.NamespaceTerminating(resource, name, @namespace!);
+        throw ApiErrors.NamespaceTerminating(request.Resource, request.Name, request.Namespace!);
+    }
+
+    // Otherwise an object created during the namespace's deletion would be orphaned. This also makes the create see
+    // the namespace's current labels and quotas.
+    public override void Commit(AdmissionRequest request)
+    {
+        if (request.NamespaceRecord is { } record) request.Include(Replacement.Unchanged(record));
     }
 }

@@ -10,10 +10,19 @@ using ControlPlane.Store.States;
 namespace ControlPlane.ApiServer.Admission;
 
 /// <summary>Allocates a unique pod CIDR to each node.</summary>
-internal static class NodeAdmission
+internal sealed class NodeAdmission : AdmissionPlugin
 {
     private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
+
+    public override bool Handles(in AdmissionTarget target) => target.Resource == Node.Resource && target.WritesObject;
+
+    public override void Allocate(AdmissionRequest request)
+    {
+        if (Admit(request.Object!, request.OldObject, request.View, request.Warnings) is not { } isFree) return;
+        request.Require(isFree);
+        request.LockKey = "/nodes";
+    }
 
     /// <summary>
     /// Sets <c>spec.podCIDR</c>. If no range is free it stays unset, and the node's pods use the host network.
@@ -24,7 +33,7 @@ internal static class NodeAdmission
     /// The comparison that guarantees the range is still free at commit, or null if none was allocated.
     /// </returns>
     /// <exception cref="ApiException">422 for an invalid CIDR.</exception>
-    public static Compare? Admit(
+    private static Compare? Admit(
         JsonObject node, JsonObject? existing, StoreView view, ICollection<string> warnings)
     {
         var given = node.Text("spec", "podCIDR") is { Length: > 0 } own ? own : existing.Text("spec", "podCIDR");
@@ -34,7 +43,7 @@ internal static class NodeAdmission
             // Only real nodes get a range. Tens of thousands of simulated nodes would exhaust the pool.
             if (node.Text("metadata", "annotations", Node.AgentAnnotation).Length == 0
                 || node.Text("metadata", "labels", Node.SimulatedLabel) == "true") return null;
-            if (Allocate(node.Metadata().Text("name"), view) is not { } range)
+            if (FindFreeRange(node.Metadata().Text("name"), view) is not { } range)
             {
                 warnings.Add(ClusterRanges.ExhaustedMessage);
                 return null;
@@ -57,7 +66,7 @@ internal static class NodeAdmission
         return isNew ? new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End } : null;
     }
 
-    private static Ipv4Range? Allocate(string name, StoreView view)
+    private static Ipv4Range? FindFreeRange(string name, StoreView view)
     {
         var cluster = StoredRanges.Of(view);
         var size = new Ipv4Range(0, cluster.NodePrefixLength).Count;

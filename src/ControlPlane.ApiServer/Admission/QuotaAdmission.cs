@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 
@@ -17,8 +18,36 @@ namespace ControlPlane.ApiServer.Admission;
 /// Enforces ResourceQuotas. An object and the <c>status.used</c> of its quotas change in one revision, so concurrent
 /// writers can neither exceed nor miscount a quota (ADR 25).
 /// </summary>
-internal static class QuotaAdmission
+internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
 {
+    public override bool Handles(in AdmissionTarget target) =>
+        target.CreatesObject || target.Operation is AdmissionOperation.Update or AdmissionOperation.Delete;
+
+    // The fast paths either run this stage on the whole object or leave its usage unchanged.
+    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
+
+    public override void Commit(AdmissionRequest request)
+    {
+        var (view, @namespace) = (request.View, request.Namespace);
+        if (request.Resource == ResourceQuota.Resource && request.Target.WritesObject)
+        {
+            Count(request.Object!, context.Values, view, context.Kinds.At(view), @namespace!);
+            request.LockKey = @namespace;
+            if (request.OldObject is null || !JsonNode.DeepEquals(request.OldObject["spec"], request.Object!["spec"]))
+            {
+                // Touch the namespace, so that concurrent creates admitted under the old limits are retried.
+                request.Include(Replacement.Touching(request.NamespaceRecord!));
+            }
+        }
+
+        var after = request.IsRemoval ? null : request.Object;
+        foreach (var charge in Charge(context.Values, view, request.Resource, @namespace, request.OldObject, after))
+        {
+            request.Include(charge);
+            request.LockKey ??= @namespace;
+        }
+    }
+
     /// <summary>
     /// Returns the quota updates to commit with a write. Empty if no quota counts the object or its usage is unchanged.
     /// </summary>
@@ -27,7 +56,7 @@ internal static class QuotaAdmission
     /// <exception cref="ApiException">
     /// 403 if the object would exceed a quota or omits a resource that a quota requires.
     /// </exception>
-    public static IReadOnlyCollection<Replacement> Charge(
+    private static IReadOnlyCollection<Replacement> Charge(
         StoredValueValidator values,
         StoreView view,
         ResourceDescriptor resource,
@@ -69,7 +98,7 @@ internal static class QuotaAdmission
     }
 
     /// <summary>Sets a quota's status to the current usage of its namespace.</summary>
-    public static void Count(
+    private static void Count(
         JsonObject document, StoredValueValidator values, StoreView view, ResourceRegistry registry, string @namespace)
     {
         var quota = document.Deserialize(ResourceQuota.TypeInfo)!;

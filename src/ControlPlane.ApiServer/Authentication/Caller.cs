@@ -24,6 +24,13 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
     /// <summary>The identity of in-process components: controllers, the scheduler and bootstrap.</summary>
     public static readonly Caller Server = new("system:apiserver", [Masters, Authenticated]);
 
+    /// <summary>Distinguishes this user from an earlier one with the same name. May be empty.</summary>
+    public string Uid { get; init; } = "";
+
+    /// <summary>Further attributes from the authenticator, such as the pod that a token is bound to.</summary>
+    public ImmutableDictionary<string, ImmutableArray<string>> Extra { get; init; } =
+        ImmutableDictionary<string, ImmutableArray<string>>.Empty;
+
     public bool IsAnonymous => ReferenceEquals(this, Anonymous);
 
     public bool IsIn(string group) => Groups.Contains(group);

@@ -18,18 +18,23 @@ namespace ControlPlane.ApiServer.Clients;
 
 /// <summary>
 /// The API client for in-process components. It calls the pipeline directly, without HTTP, and its watch events share
-/// one object and typed view with all other watchers. Acts as <see cref="Caller.Server"/>.
+/// one object and typed view with all other watchers. Acts as <see cref="Caller.Server"/> by default.
 /// </summary>
 public sealed class InProcessClient : IResourceClient
 {
     private const int ChangesPerRead = 512;
 
     private readonly ApiPipeline _pipeline;
+    private readonly Caller _caller;
 
     // A server has only a few dozen in-process watches. Agents and kubectl use HTTP.
     private ImmutableArray<OpenWatch> _watches = [];
 
-    internal InProcessClient(ApiPipeline pipeline) => _pipeline = pipeline;
+    internal InProcessClient(ApiPipeline pipeline, Caller? caller = null) =>
+        (_pipeline, _caller) = (pipeline, caller ?? Caller.Server);
+
+    /// <summary>Returns a client whose writes pass admission as another user.</summary>
+    public InProcessClient For(Caller caller) => new(_pipeline, caller);
 
     public async Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
         await MapErrorsAsync(() => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
@@ -136,7 +141,7 @@ public sealed class InProcessClient : IResourceClient
     public Task<ResourceObject> DeleteAsync(
         ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) => MapErrorsAsync(async () =>
     {
-        var request = new DeleteRequest(
+        var request = new DeleteRequest(_caller,
             query.Propagation, query.GracePeriodSeconds, query.Uid, query.ResourceVersion?.ToString(), DryRun: false,
             []);
         return (await _pipeline.DeleteAsync(key, request, cancellationToken)).Object;
@@ -147,18 +152,18 @@ public sealed class InProcessClient : IResourceClient
     public Task EvictAsync(ResourceKey pod, string uid, CancellationToken cancellationToken) =>
         MapErrorsAsync(async () =>
         {
-            await _pipeline.EvictAsync(pod, new(null, null, uid, null, DryRun: false, []), cancellationToken);
+            await _pipeline.EvictAsync(pod, new(_caller, null, null, uid, null, DryRun: false, []), cancellationToken);
             return true;
         });
 
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
-        MapErrorsAsync(() => _pipeline.BindAsync(bindings, cancellationToken));
+        MapErrorsAsync(() => _pipeline.BindAsync(bindings, RequestOf(WriteQuery.Default), cancellationToken));
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);
 
-    private static WriteRequest RequestOf(WriteQuery query) =>
-        new(Caller.Server, query.IsStrict ? FieldValidation.Strict : FieldValidation.Ignore, query.DryRun, [],
+    private WriteRequest RequestOf(WriteQuery query) =>
+        new(_caller, query.IsStrict ? FieldValidation.Strict : FieldValidation.Ignore, query.DryRun, [],
             query.FieldManager)
         {
             OwnerVersion = query.OwnerVersion,

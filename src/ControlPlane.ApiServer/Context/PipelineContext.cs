@@ -25,6 +25,9 @@ internal sealed record PipelineContext(
     /// <summary>Serializes writes that update the same quotas.</summary>
     public KeyedLock Locks { get; } = new();
 
+    /// <summary>Invalidates the server's <see cref="StoreCache{T}"/> instances.</summary>
+    public ChangeTracker Changes { get; } = new();
+
     /// <summary>The current time, truncated to whole seconds like object timestamps.</summary>
     public DateTimeOffset Now
     {

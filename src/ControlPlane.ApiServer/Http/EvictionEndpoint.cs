@@ -27,7 +27,7 @@ internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies,
             throw ApiErrors.BadRequest("name in URL does not match name in Eviction object");
         }
 
-        var request = http.Request.DeleteRequest(body.Content.Object("deleteOptions"));
+        var request = http.Request.DeleteRequest(caller, body.Content.Object("deleteOptions"));
         await pipeline.EvictAsync(target.Key, request, http.RequestAborted);
         await responses.WriteSuccessAsync(http, form);
     }

@@ -41,6 +41,6 @@ internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
         report.TextOrNull("namespace") is { Length: > 0 } @namespace
             && report.TextOrNull("name") is { Length: > 0 } name
             && report.TryGetProperty("patch", out var patch) && patch.ValueKind == JsonValueKind.Object
-            ? new(pipeline.Context, new(Pod.Resource, @namespace, name), patch, caller)
+            ? new(pipeline.Admission, new(Pod.Resource, @namespace, name), patch, caller)
             : throw ApiErrors.BadRequest($"[{index}]: a report needs the strings namespace and name, and a patch");
 }

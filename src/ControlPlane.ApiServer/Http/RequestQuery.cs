@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -185,7 +186,7 @@ internal static class RequestQuery
 
     /// <summary>Parses <c>DeleteOptions</c> from the body, falling back to the query.</summary>
     /// <exception cref="ApiException">422 for unknown or conflicting options.</exception>
-    public static DeleteRequest DeleteRequest(this HttpRequest request, System.Text.Json.Nodes.JsonObject? body)
+    public static DeleteRequest DeleteRequest(this HttpRequest request, Caller caller, JsonObject? body)
     {
         var errors = new FieldErrors();
         var text = body.Text("propagationPolicy") is { Length: > 0 } named ? named : request.Text("propagationPolicy");
@@ -214,6 +215,7 @@ internal static class RequestQuery
         var preconditions = body.Object("preconditions");
         var isDryRun = body.Texts("dryRun") is [var only] ? only == "All" : request.DryRun("DeleteOptions");
         return new DeleteRequest(
+            caller,
             propagation,
             body.Number("gracePeriodSeconds") ?? request.Number("gracePeriodSeconds"),
             preconditions.Text("uid") is { Length: > 0 } uid ? uid : null,

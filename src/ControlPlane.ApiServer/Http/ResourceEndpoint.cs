@@ -63,6 +63,12 @@ internal sealed class ResourceEndpoint(
                 scope, target.Key, verb, http.Request.Text(NodeRestriction.PodParameter), cancellationToken);
         }
 
+        if (target.IsConnection || target.IsProxy)
+        {
+            await pipeline.AdmitConnectAsync(
+                target.Key, target.Subresource!, ConnectOptions.Of(http.Request, target), caller, cancellationToken);
+        }
+
         await ServeAllowedAsync(http, target, verb, caller, cancellationToken);
     }
 
@@ -77,7 +83,7 @@ internal sealed class ResourceEndpoint(
         if (target.Subresource == "binding"
             || (target.Resource.Plural == "bindings" && target.Resource.Group.Length == 0))
         {
-            return BindAsync(http, target, cancellationToken);
+            return BindAsync(http, target, caller, cancellationToken);
         }
 
         if (reviews.Handles(target.Resource)) return ReviewAsync(http, target.Resource, caller, cancellationToken);
@@ -89,7 +95,7 @@ internal sealed class ResourceEndpoint(
             "create" => CreateAsync(http, target, caller, cancellationToken),
             "update" => UpdateAsync(http, target, caller, cancellationToken),
             "patch" => PatchAsync(http, target, caller, cancellationToken),
-            "delete" => DeleteAsync(http, target, cancellationToken),
+            "delete" => DeleteAsync(http, target, caller, cancellationToken),
             "deletecollection" => DeleteCollectionAsync(http, target, caller, cancellationToken),
             _ => throw ApiErrors.MethodNotAllowed(),
         };
@@ -240,11 +246,12 @@ internal sealed class ResourceEndpoint(
         }
     }
 
-    private async Task DeleteAsync(HttpContext http, RequestTarget target, CancellationToken cancellationToken)
+    private async Task DeleteAsync(
+        HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
         var form = FormatOf(http.Request, target.Resource, isList: false);
         var options = await bodies.ReadOptionalAsync(http.Request, "DeleteOptions", cancellationToken);
-        var request = http.Request.DeleteRequest(options);
+        var request = http.Request.DeleteRequest(caller, options);
         try
         {
             var result = await pipeline.DeleteAsync(target.Key, request, cancellationToken);
@@ -267,7 +274,7 @@ internal sealed class ResourceEndpoint(
     {
         var form = FormatOf(http.Request, target.Resource, isList: true);
         var options = await bodies.ReadOptionalAsync(http.Request, "DeleteOptions", cancellationToken);
-        var request = http.Request.DeleteRequest(options);
+        var request = http.Request.DeleteRequest(caller, options);
         var page = await pipeline.DeleteCollectionAsync(
             ListRequestOf(http.Request, target, caller), request, cancellationToken);
         WarningHeaders.Add(http.Response, request.Warnings.Distinct());
@@ -290,7 +297,8 @@ internal sealed class ResourceEndpoint(
         };
     }
 
-    private async Task BindAsync(HttpContext http, RequestTarget target, CancellationToken cancellationToken)
+    private async Task BindAsync(
+        HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
         var form = Negotiation.Choose(
             http.Request, isList: false, isWatch: false, allowsShapes: false,
@@ -312,13 +320,10 @@ internal sealed class ResourceEndpoint(
         }
 
         var annotations = sent.Metadata().Object("annotations");
-        var wrong = new FieldErrors();
-        MetadataValidation.ValidateAnnotations(annotations, "metadata.annotations", wrong);
-        if (wrong.Any) throw ApiErrors.Invalid(new GroupVersionKind("", "v1", "Binding"), name, wrong);
         var binding = new PodBinding(
             target.Namespace ?? "default", name, sent.Metadata().Text("uid"), node.Text("name"),
             annotations?.ToDictionary(entry => entry.Key, entry => annotations.Text(entry.Key)));
-        await pipeline.BindAsync(binding, http.Request.DryRun("CreateOptions"), cancellationToken);
+        await pipeline.BindAsync(binding, http.Request.WriteRequest(caller, "CreateOptions", []), cancellationToken);
         await responses.WriteSuccessAsync(http, form);
     }
 

@@ -4,8 +4,11 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Reads;
@@ -37,16 +40,21 @@ internal sealed class ApiPipeline : IAsyncDisposable
         TimeProvider time,
         IdSource ids,
         NodeLossTimes nodeLoss,
-        ILogger logger)
+        ILogger logger,
+        AdmissionPlugin? extraPlugin = null)
     {
         var values = new StoredValueValidator(logger);
         Context = new PipelineContext(
             store, new ServedKinds(registry, store, values), time, ids, values, nodeLoss);
         Feeds = new WatchFeeds(store, values);
         _reader = new ObjectReader(Context);
+        var plugins = AdmissionPlugins.For(this);
+        Admission = new AdmissionChain(Context, extraPlugin is null ? plugins : plugins.Add(extraPlugin));
     }
 
     public PipelineContext Context { get; }
+
+    public AdmissionChain Admission { get; }
 
     public WatchFeeds Feeds { get; }
 
@@ -73,7 +81,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         Func<JsonObject> document,
         WriteRequest request,
         CancellationToken cancellationToken) =>
-        CreateAsync(new Creation(Context, resource, @namespace, null, document, request), cancellationToken);
+        CreateAsync(new Creation(Admission, resource, @namespace, null, document, request), cancellationToken);
 
     /// <summary>Replaces an object or a subresource.</summary>
     /// <param name="document">Returns a mutable copy of the request body, as for a create.</param>
@@ -97,7 +105,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
             if (document().Metadata().Text("resourceVersion").Length > 0) throw;
             onCreate?.Invoke();
             return await CreateAsync(
-                new Creation(Context, key.Resource, key.Namespace, key.Name, document, request), cancellationToken);
+                new Creation(Admission, key.Resource, key.Namespace, key.Name, document, request), cancellationToken);
         }
     }
 
@@ -109,7 +117,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         JsonNode patch,
         WriteRequest request,
         CancellationToken cancellationToken) =>
-        UpdateAsync(Update.Of(Context, key, subresource, kind, patch, request), cancellationToken);
+        UpdateAsync(Update.Of(Admission, key, subresource, kind, patch, request), cancellationToken);
 
     /// <summary>Updates an object with a function of its current state.</summary>
     /// <param name="change">
@@ -122,12 +130,12 @@ internal sealed class ApiPipeline : IAsyncDisposable
         WriteRequest request,
         Func<JsonObject, JsonObject> change,
         CancellationToken cancellationToken) =>
-        UpdateAsync(new Update(Context, key, subresource, request, change), cancellationToken);
+        UpdateAsync(new Update(Admission, key, subresource, request, change), cancellationToken);
 
     public async Task<DeleteResult> DeleteAsync(
         ResourceKey key, DeleteRequest request, CancellationToken cancellationToken)
     {
-        var deletion = new Deletion(Context, key, request);
+        var deletion = new Deletion(Admission, key, request);
         await Context.ExecuteAsync(deletion, cancellationToken);
         return deletion.Result;
     }
@@ -136,7 +144,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
     /// <exception cref="ApiException">429 if the pod cannot be evicted now; a retry may succeed.</exception>
     public async Task EvictAsync(ResourceKey pod, DeleteRequest request, CancellationToken cancellationToken)
     {
-        var eviction = new Eviction(Context, pod, request);
+        var eviction = new Eviction(Admission, pod, request);
         await Context.ExecuteAsync(eviction, cancellationToken);
         if (eviction.IsPostponed) throw ApiErrors.OnlyReplica(pod.Name);
     }
@@ -166,15 +174,15 @@ internal sealed class ApiPipeline : IAsyncDisposable
     }
 
     /// <summary>Binds a pod to a node.</summary>
-    public Task BindAsync(PodBinding binding, bool dryRun, CancellationToken cancellationToken) =>
-        Context.ExecuteAsync(new Binding(Context, binding, dryRun), cancellationToken);
+    public Task BindAsync(PodBinding binding, WriteRequest request, CancellationToken cancellationToken) =>
+        Context.ExecuteAsync(new Binding(Admission, binding, request), cancellationToken);
 
     /// <summary>Binds pods to nodes in a single log entry.</summary>
     /// <returns>The error of each binding, in order, or null where it succeeded.</returns>
     public async Task<IReadOnlyList<ApiStatus?>> BindAsync(
-        IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken)
+        IReadOnlyList<PodBinding> bindings, WriteRequest request, CancellationToken cancellationToken)
     {
-        Write[] writes = [.. bindings.Select(binding => new Binding(Context, binding, isDryRun: false))];
+        Write[] writes = [.. bindings.Select(binding => new Binding(Admission, binding, request))];
         await Context.ExecuteAsync(writes, cancellationToken);
         return [.. writes.Select(write => write.Rejection?.Status)];
     }
@@ -191,6 +199,18 @@ internal sealed class ApiPipeline : IAsyncDisposable
             && afterRevision > (await Context.Store.ReadAsync(cancellationToken)).Revision.Value;
         return Feeds.Open(Current(selection), afterRevision, isOfAnotherHistory);
     }
+
+    /// <summary>Runs admission for an exec, attach, port forwarding or proxy request.</summary>
+    public Task AdmitConnectAsync(
+        ResourceKey key, string subresource, JsonObject options, Caller caller, CancellationToken cancellationToken) =>
+        Admission.AdmitAsync(
+            new(new(key.Resource, subresource, AdmissionOperation.Connect), caller, Context.Store.Latest, [])
+            {
+                Namespace = key.Namespace,
+                PathName = key.Name,
+                Object = options,
+            },
+            cancellationToken);
 
     public ValueTask DisposeAsync() => Feeds.DisposeAsync();
 
@@ -230,8 +250,11 @@ internal sealed class ApiPipeline : IAsyncDisposable
     private async Task<ResourceObject> RecountAsync(
         ResourceObject written, WriteRequest request, bool isStatus, CancellationToken cancellationToken)
     {
-        if (!KindTable.RulesOf(written.Resource).CountsItsNamespace || request.DryRun) return written;
-        var again = new Update(Context, written.Key, null, request, existing => (JsonObject)existing.DeepClone());
+        if (written.Resource != ResourceQuota.Resource || request.DryRun) return written;
+        var again = new Update(Admission, written.Key, null, request, existing => (JsonObject)existing.DeepClone())
+        {
+            SkipsAsyncAdmission = true,
+        };
         await Context.ExecuteAsync(again, cancellationToken);
         return isStatus ? written : again.Updated;
     }

@@ -7,8 +7,8 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Admission;
-using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -18,22 +18,63 @@ namespace ControlPlane.ApiServer.Writes;
 /// <summary>
 /// Binds a pod to a node. A scheduling round commits as one log entry, with a separate comparison for each pod.
 /// </summary>
-internal sealed class Binding(PipelineContext context, PodBinding binding, bool isDryRun) : Write([])
+internal sealed class Binding(AdmissionChain admission, PodBinding binding, WriteRequest options)
+    : Write(admission, [])
 {
+    private static readonly AdmissionTarget Target = new(Pod.Resource, "binding", AdmissionOperation.Create);
+
     // None of these needs escaping in JSON.
     private static readonly SearchValues<char> NameCharacters =
         SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-.");
 
     public override ApiException ConflictError() => ApiErrors.StaleConflict(Pod.Resource, binding.Name);
 
-    protected override Transaction? BuildTransaction(StoreView view)
+    protected override bool TryFastPath(StoreView view, out Transaction? transaction)
     {
-        var record = context.Require(view, new(Pod.Resource, binding.Namespace, binding.Name));
-        if (!isDryRun && Splice(record.Value.Span) is { } bound)
+        transaction = null;
+        if (options.DryRun || !Admission.AllowsFastPath(view, Target)) return false;
+        var record = Context.Require(view, new(Pod.Resource, binding.Namespace, binding.Name));
+        if (Splice(record.Value.Span) is not { } bound) return false;
+        transaction = Transaction.PutIf(record.Key, record.Modified, bound);
+        return true;
+    }
+
+    protected internal override AdmissionRequest Build(StoreView view)
+    {
+        var metadata = new JsonObject { ["name"] = binding.Name, ["namespace"] = binding.Namespace };
+        if (binding.Uid.Length > 0) metadata["uid"] = binding.Uid;
+        foreach (var (name, value) in binding.Annotations ?? ImmutableDictionary<string, string>.Empty)
         {
-            return Transaction.PutIf(record.Key, record.Modified, bound);
+            metadata.ObjectOrNew("annotations")[name] = value;
         }
 
+        return new(Target, options.Caller, view, Warnings)
+        {
+            Namespace = binding.Namespace,
+            PathName = binding.Name,
+            Object = new()
+            {
+                ["kind"] = "Binding",
+                ["apiVersion"] = "v1",
+                ["metadata"] = metadata,
+                ["target"] = new JsonObject { ["kind"] = "Node", ["name"] = binding.NodeName },
+            },
+            DryRun = options.DryRun,
+        };
+    }
+
+    protected internal override void Validate(AdmissionRequest request)
+    {
+        var errors = new FieldErrors();
+        if (request.Object.Text("target", "name").Length == 0) errors.Required("target.name");
+        MetadataValidation.ValidateAnnotations(
+            request.Object.Object("metadata", "annotations"), "metadata.annotations", errors);
+        if (errors.Any) throw ApiErrors.Invalid(new GroupVersionKind("", "v1", "Binding"), binding.Name, errors);
+    }
+
+    protected internal override Transaction? Commit(AdmissionRequest request)
+    {
+        var record = Context.Require(request.View, new(Pod.Resource, binding.Namespace, binding.Name));
         var pod = StoredObjects.ToDocument(record);
         var metadata = pod.Metadata();
         if (binding.Uid.Length > 0 && binding.Uid != metadata.Text("uid"))
@@ -54,17 +95,11 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
             throw Conflict($"pod {binding.Name} is already assigned to node \"{node}\"");
         }
 
-        if (binding.NodeName.Length == 0)
+        var nodeName = request.Object.Text("target", "name");
+        spec["nodeName"] = nodeName;
+        foreach (var (name, value) in request.Object.Object("metadata", "annotations") ?? [])
         {
-            var errors = new FieldErrors();
-            errors.Required("target.name");
-            throw ApiErrors.Invalid(new GroupVersionKind("", "v1", "Binding"), binding.Name, errors);
-        }
-
-        spec["nodeName"] = binding.NodeName;
-        foreach (var (name, value) in binding.Annotations ?? ImmutableDictionary<string, string>.Empty)
-        {
-            metadata.ObjectOrNew("annotations")[name] = value;
+            metadata.ObjectOrNew("annotations")[name] = value?.DeepClone();
         }
 
         pod.SetCondition(new JsonObject
@@ -72,11 +107,11 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
             ["type"] = "PodScheduled",
             ["status"] = "True",
             ["lastProbeTime"] = null,
-            ["lastTransitionTime"] = Timestamps.Format(context.Now),
+            ["lastTransitionTime"] = Timestamps.Format(Context.Now),
         });
-        var claims = ClaimPlacement.Assign(view, pod, binding.NodeName);
-        var stored = WriteSteps.Encode(pod, Pod.Resource);
-        return isDryRun ? null : Transaction.PutIf(record.Key, record.Modified, stored).With(claims);
+        foreach (var claim in ClaimPlacement.Assign(request.View, pod, nodeName)) request.Include(claim);
+        Admission.Commit(request);
+        return Transaction.PutIf(record.Key, record.Modified, WriteSteps.Encode(pod, Pod.Resource));
     }
 
     /// <summary>
@@ -99,7 +134,7 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
         if (inStatus < inSpec) return null;
         var node = $",\"nodeName\":\"{binding.NodeName}\"";
         var condition = ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""
-            + $"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]";
+            + $"\"lastTransitionTime\":\"{Timestamps.Format(Context.Now)}\"}}]";
         // Both strings are ASCII.
         var bound = new byte[pod.Length + node.Length + condition.Length];
         pod[..inSpec].CopyTo(bound);

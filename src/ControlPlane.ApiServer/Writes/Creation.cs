@@ -1,10 +1,7 @@
-using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
-using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -12,75 +9,69 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Writes;
 
-/// <summary>
-/// Creates an object, on the condition that its key is absent and its namespace is unchanged since admission.
-/// </summary>
+/// <summary>Creates an object, on the condition that its key is absent.</summary>
 /// <param name="name">The name in the request path, or null to use the document's.</param>
 /// <param name="document">Returns a new copy of the request body for each attempt.</param>
 internal sealed class Creation(
-    PipelineContext context,
+    AdmissionChain admission,
     ResourceDescriptor resource,
     string? @namespace,
     string? name,
     Func<JsonObject> document,
-    WriteRequest request) : Write(request.Warnings)
+    WriteRequest options) : Write(admission, options.Warnings)
 {
     private ResourceObject? _result;
+
+    // Kept across attempts, so that the stored object has the UID that validating webhooks saw.
+    private string? _uid;
 
     /// <summary>The created object, or the result of a dry run.</summary>
     public ResourceObject Created => _result!.At(Revision);
 
-    public WriteRequest Request => request;
+    public WriteRequest Request => options;
 
     public override ApiException ConflictError() => ApiErrors.TooManyRequests(
         $"{resource.QualifiedName} \"{_result!.Name}\" was not created: its namespace"
             + " is being modified concurrently; try again", 1);
 
-    protected override Transaction? BuildTransaction(StoreView view)
+    protected internal override AdmissionRequest Build(StoreView view)
     {
         var definition = resource.Custom is null ? null : ResolveDefinition(view);
-        var draft = new Draft(resource, document(), request) { Namespace = @namespace, Name = name };
-        var stored = WriteSteps.Run(context, draft, view);
-        _result = WriteSteps.ToObject(draft.Document, stored, resource);
-        var key = ObjectKeys.Of(resource, @namespace, _result.Name);
-        if (view.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, _result.Name);
-        var owner = request.OwnerVersion is { } version
-            ? OwnerPrecondition.Of(context, view, draft, version)
-            : null;
-        var charges = QuotaAdmission.Charge(context.Values, view, resource, @namespace, null, draft.Document);
-        LockKey = draft.Condition is not null ? ServiceAdmission.LockKey : charges.Count > 0 ? @namespace : null;
-        // Touch the namespace, so that concurrent creates that did not see the new quota are retried.
-        if (KindTable.RulesOf(resource).CountsItsNamespace)
+        var draft = new Draft(new(resource, null, AdmissionOperation.Create), options, view)
         {
-            charges = [.. charges, Replacement.Touching(draft.NamespaceRecord!)];
-        }
+            Namespace = @namespace,
+            PathName = name,
+            Object = document(),
+            DryRun = options.DryRun,
+        };
+        if (definition is not null) draft.Include(Replacement.Unchanged(definition));
+        WriteSteps.Build(Context, draft);
+        return draft;
+    }
 
-        if (definition is not null) charges = [.. charges, Replacement.Unchanged(definition)];
-        return request.DryRun ? null : PutIfAbsent(key, stored, draft, owner).With(charges);
+    protected internal override void Validate(AdmissionRequest request) =>
+        WriteSteps.ValidateCreate(Context, (Draft)request, _uid ??= Context.Ids.NewUid());
+
+    protected internal override Transaction? Commit(AdmissionRequest request)
+    {
+        var draft = (Draft)request;
+        var key = ObjectKeys.Of(resource, @namespace, draft.Name);
+        if (draft.View.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, draft.Name);
+        if (options.OwnerVersion is { } version) draft.Require(OwnerPrecondition.Of(Context, draft, version));
+        Admission.Commit(draft);
+        var stored = WriteSteps.Encode(draft.Document, resource);
+        _result = WriteSteps.ToObject(draft.Document, stored, resource);
+        return new Transaction(
+            [new Compare.ModifiedRevision(key, Comparison.Equal, Store.Revision.Zero)],
+            [new Operation.Put(key, stored, LeaseId.None)], []);
     }
 
     // Resolves the current CRD. The commit compares it, so that no object is created while the CRD is being deleted.
     private Record ResolveDefinition(StoreView view)
     {
-        (resource, var definition, var isTerminating) = context.Kinds.Find(resource, view);
+        (resource, var definition, var isTerminating) = Context.Kinds.Find(resource, view);
         return isTerminating
-            ? throw ApiErrors.MethodNotAllowed(
-                "create not allowed while custom resource definition is terminating")
+            ? throw ApiErrors.MethodNotAllowed("create not allowed while custom resource definition is terminating")
             : definition;
-    }
-
-    // Compare the namespace too. Otherwise an object created during its deletion would be orphaned.
-    private static Transaction PutIfAbsent(byte[] key, byte[] stored, Draft draft, Compare? owner)
-    {
-        var compares = ImmutableArray.CreateBuilder<Compare>(3);
-        compares.Add(new Compare.ModifiedRevision(key, Comparison.Equal, Store.Revision.Zero));
-        if (draft.NamespaceRecord is { } home)
-        {
-            compares.Add(new Compare.ModifiedRevision(home.Key, Comparison.Equal, home.Modified));
-        }
-
-        if (draft.Condition is { } condition) compares.Add(condition);
-        if (owner is not null) compares.Add(owner);
-        return new Transaction(compares.DrainToImmutable(), [new Operation.Put(key, stored, LeaseId.None)], []);
     }
 }

@@ -7,7 +7,6 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.ApiServer.Admission;
-using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -22,8 +21,8 @@ internal readonly record struct DeleteResult(ResourceObject Object, bool IsGone)
 /// <summary>
 /// Deletes an object, or sets its deletionTimestamp if finalizers or a grace period delay its removal.
 /// </summary>
-internal class Deletion(
-    PipelineContext context, ResourceKey key, DeleteRequest request) : Write(request.Warnings)
+internal class Deletion(AdmissionChain admission, ResourceKey key, DeleteRequest options)
+    : Write(admission, options.Warnings)
 {
     private const string ForegroundFinalizer = "foregroundDeletion";
     private const string OrphanFinalizer = "orphan";
@@ -34,7 +33,7 @@ internal class Deletion(
     private JsonObject _document = [];
     private bool _isGone;
 
-    protected PipelineContext Context => context;
+    protected DeleteRequest Options => options;
 
     protected ResourceKey Key => key;
 
@@ -59,29 +58,40 @@ internal class Deletion(
 
     public override ApiException ConflictError() => ApiErrors.StaleConflict(key.Resource, key.Name);
 
-    protected override Transaction? BuildTransaction(StoreView view)
+    protected internal override AdmissionRequest Build(StoreView view)
     {
         _rules.AdmitDeletion(key);
-        if (request.Propagation is null && _rules.DeletionWarning is { } warning) request.Warnings.Add(warning);
+        if (options.Propagation is null && _rules.DeletionWarning is { } warning) options.Warnings.Add(warning);
         _record = view.Get(ObjectKeys.Of(key)) ?? throw ApiErrors.NotFound(key.Resource, key.Name);
-        _document = context.Values.Check(key.Resource, _record) is { } whole
+        _document = Context.Values.Check(key.Resource, _record) is { } whole
             ? StoredObjects.ToDocument(whole)
             : Placeholder();
-        RequirePreconditions();
-        var isLeaving = Admit(view, _record, _document);
-        _isGone = isLeaving && MarkTerminating();
-        if (request.DryRun) return null;
+        return new(new(key.Resource, null, AdmissionOperation.Delete), options.Caller, view, options.Warnings)
+        {
+            Namespace = key.Namespace,
+            PathName = key.Name,
+            OldObject = _document,
+            OldRevision = _record.Modified.Value,
+            DryRun = options.DryRun,
+        };
+    }
+
+    protected internal override void Validate(AdmissionRequest request) => RequirePreconditions();
+
+    protected internal override Transaction? Commit(AdmissionRequest request)
+    {
+        var record = _record!;
+        request.IsRemoval = _isGone = Admit(request.View, record, _document) && MarkTerminating();
         if (_isGone)
         {
-            var charges = QuotaAdmission.Charge(context.Values, view, key.Resource, key.Namespace, _document, null);
-            LockKey = charges.Count > 0 ? key.Namespace : null;
-            return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
+            Admission.Commit(request);
+            return Transaction.DeleteIf(record.Key, record.Modified);
         }
 
         var stored = WriteSteps.Encode(_document, key.Resource);
-        return stored.AsSpan().SequenceEqual(_record.Value.Span)
+        return stored.AsSpan().SequenceEqual(record.Value.Span)
             ? null
-            : Transaction.PutIf(_record.Key, _record.Modified, stored);
+            : Transaction.PutIf(record.Key, record.Modified, stored);
     }
 
     /// <summary>Admits the delete before the object is marked as terminating. May modify the document.</summary>
@@ -105,14 +115,14 @@ internal class Deletion(
     private void RequirePreconditions()
     {
         var uid = _document.Metadata().Text("uid");
-        if (request.Uid is { } expectedUid && expectedUid != uid)
+        if (options.Uid is { } expectedUid && expectedUid != uid)
         {
             throw ApiErrors.PreconditionFailed(key.Resource.Kind, key.Name,
                 $"the UID in the precondition ({expectedUid}) does not match the UID in record ({uid}). The object"
                     + " might have been deleted and then recreated");
         }
 
-        if (request.ResourceVersion is not { } version || version == _record!.Modified.ToString()) return;
+        if (options.ResourceVersion is not { } version || version == _record!.Modified.ToString()) return;
         throw ApiErrors.PreconditionFailed(
             key.Resource.Kind, key.Name, $"the ResourceVersion in the precondition ({version})"
             + $" does not match the ResourceVersion in record ({_record.Modified}). The object might have"
@@ -124,11 +134,11 @@ internal class Deletion(
     {
         var metadata = _document.Metadata();
         SetPropagationFinalizers(metadata);
-        var grace = _rules.GraceSecondsOf(_document, request.GracePeriodSeconds);
+        var grace = _rules.GraceSecondsOf(_document, options.GracePeriodSeconds);
         if (metadata["deletionTimestamp"] is null)
         {
             metadata["deletionTimestamp"] = Timestamps.Format(Saturating.Add(
-                context.Now, Saturating.Seconds(grace)));
+                Context.Now, Saturating.Seconds(grace)));
             _rules.MarkDeleted(_document, grace);
             if (metadata.Number("generation") is > 0 and { } generation) metadata["generation"] = generation + 1;
         }
@@ -148,13 +158,13 @@ internal class Deletion(
     {
         var finalizers = metadata.Texts("finalizers");
         // Without an explicit policy, keep the one from an earlier delete.
-        if (request.Propagation is null && (finalizers.Contains(ForegroundFinalizer)
+        if (options.Propagation is null && (finalizers.Contains(ForegroundFinalizer)
             || finalizers.Contains(OrphanFinalizer)))
         {
             return;
         }
 
-        var propagation = request.Propagation
+        var propagation = options.Propagation
             ?? (_rules.LeavesDependents ? DeletePropagation.Orphan : DeletePropagation.Background);
         var wanted = propagation switch
         {

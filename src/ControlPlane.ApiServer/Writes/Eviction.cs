@@ -4,7 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -16,13 +16,14 @@ namespace ControlPlane.ApiServer.Writes;
 /// Deletes a pod unless that violates its disruption budget or it is a workload's only replica. The pod and the budget
 /// change in one revision, so concurrent evictions cannot both use the last allowed disruption.
 /// </summary>
-internal sealed class Eviction(
-    PipelineContext context, ResourceKey key, DeleteRequest request) : Deletion(context, key, request)
+internal sealed class Eviction(AdmissionChain admission, ResourceKey key, DeleteRequest options)
+    : Deletion(admission, key, options)
 {
     // Bounds the size of status.disruptedPods. Further evictions wait for the disruption controller.
     private const int DisruptedPodsMax = 2000;
 
     private Replacement? _budget;
+    private AdmissionRequest? _deletion;
 
     /// <summary>Whether the eviction was recorded but postponed until a replacement is running.</summary>
     public bool IsPostponed { get; private set; }
@@ -31,14 +32,36 @@ internal sealed class Eviction(
     public override ApiException ConflictError() => ApiErrors.TooManyRequests(
         $"pod {Key.Name} was not evicted: its disruption budget is being modified concurrently; try again", 1);
 
-    protected override Transaction? BuildTransaction(StoreView view)
+    // As in Kubernetes, admission sees the creation of an Eviction and not the deletion of the pod.
+    protected internal override AdmissionRequest Build(StoreView view)
     {
-        (_budget, IsPostponed) = (null, false);
-        var deletion = base.BuildTransaction(view);
-        if (_budget is not { } budget) return deletion;
-        // Serialize evictions that share a budget, since they would conflict.
-        LockKey ??= Key.Namespace;
-        return deletion?.With([budget]);
+        (_budget, IsPostponed, _deletion) = (null, false, base.Build(view));
+        return new(new(Key.Resource, "eviction", AdmissionOperation.Create), Options.Caller, view, Warnings)
+        {
+            Namespace = Key.Namespace,
+            PathName = Key.Name,
+            Object = new()
+            {
+                ["kind"] = "Eviction",
+                ["apiVersion"] = "policy/v1",
+                ["metadata"] = new JsonObject { ["name"] = Key.Name, ["namespace"] = Key.Namespace },
+            },
+            DryRun = Options.DryRun,
+        };
+    }
+
+    protected internal override Transaction? Commit(AdmissionRequest request)
+    {
+        var deletion = base.Commit(_deletion!);
+        request.LockKey = _deletion!.LockKey;
+        if (_budget is { } budget)
+        {
+            request.Include(budget);
+            // Serialize evictions that share a budget, since they would conflict.
+            request.LockKey ??= Key.Namespace;
+        }
+
+        return deletion is null ? null : _deletion.Complete(deletion);
     }
 
     protected override bool Admit(StoreView view, Record record, JsonObject pod)

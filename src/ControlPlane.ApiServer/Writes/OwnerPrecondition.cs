@@ -4,7 +4,6 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
-using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Writes;
 
@@ -18,8 +17,9 @@ internal static class OwnerPrecondition
     /// <exception cref="ApiException">
     /// 409 if the owner has changed or is deleted; 400 if the object has no controller.
     /// </exception>
-    public static Compare Of(PipelineContext context, StoreView view, Draft draft, long version)
+    public static Compare Of(PipelineContext context, Draft draft, long version)
     {
+        var view = draft.View;
         var name = draft.Document.Metadata().Text("name");
         foreach (var owner in draft.Document.Metadata().Items("ownerReferences"))
         {

@@ -6,9 +6,9 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
-using ControlPlane.ApiServer.Context;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
@@ -16,30 +16,45 @@ namespace ControlPlane.ApiServer.Writes;
 
 /// <summary>A pod status patch that is committed in a batch. It is validated like any other patch.</summary>
 /// <param name="patch">A JSON object without duplicate keys.</param>
-internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonElement patch, Caller caller) : Write([])
+internal sealed class PodReport(AdmissionChain admission, ResourceKey pod, JsonElement patch, Caller caller)
+    : Write(admission, [])
 {
     public override ApiException ConflictError() => ApiErrors.StaleConflict(pod.Resource, pod.Name);
 
-    protected override Transaction? BuildTransaction(StoreView view)
+    // The general path.
+    private Update Update => field ??= Update.Of(Admission, pod, "status", PatchKind.StrategicMerge,
+        DocumentReader.ParsePatch(JsonMarshal.GetRawUtf8Value(patch)),
+        new(caller, FieldValidation.Strict, DryRun: false, Warnings));
+
+    protected override bool TryFastPath(StoreView view, out Transaction? transaction)
     {
-        var record = context.Require(view, pod);
+        transaction = null;
+        var record = Context.Require(view, pod);
         if (NodeScope.Of(caller) is { } scope) NodeRestriction.CheckBound(scope, pod, record);
-        if (Splice(record.Value) is { } stored)
+        if (!Admission.AllowsFastPath(view, new(pod.Resource, "status", AdmissionOperation.Update))
+            || Splice(record.Value) is not { } stored)
         {
-            return record.Value.Span.SequenceEqual(stored)
-                ? null
-                : Transaction.PutIf(record.Key, record.Modified, stored);
+            return false;
         }
 
-        var request = new WriteRequest(caller, FieldValidation.Strict, DryRun: false, []);
-        var document = DocumentReader.ParsePatch(JsonMarshal.GetRawUtf8Value(patch));
-        var update = Update.Of(context, pod, "status", PatchKind.StrategicMerge, document, request);
-        var command = update.Prepare(view);
+        if (!record.Value.Span.SequenceEqual(stored))
+        {
+            transaction = Transaction.PutIf(record.Key, record.Modified, stored);
+        }
 
+        return true;
+    }
+
+    protected internal override AdmissionRequest Build(StoreView view) => Update.Build(view);
+
+    protected internal override void Validate(AdmissionRequest request) => Update.Validate(request);
+
+    protected internal override Transaction? Commit(AdmissionRequest request)
+    {
+        var transaction = Update.Commit(request);
         // A pod that terminates changes its namespace's quota usage. That write needs the lock, so the agent must
         // resend it separately.
-        Rejection = update.LockKey is null ? update.Rejection : ConflictError();
-        return Rejection is null ? command : null;
+        return request.LockKey is null ? transaction : throw ConflictError();
     }
 
     /// <summary>The fast path: merges a patch of only the UID and a plain status into the stored bytes.</summary>

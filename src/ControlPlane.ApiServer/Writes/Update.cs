@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
-using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -21,11 +20,11 @@ namespace ControlPlane.ApiServer.Writes;
 /// Receives the current object, including its resourceVersion, and returns the desired one as a new document.
 /// </param>
 internal sealed class Update(
-    PipelineContext context,
+    AdmissionChain admission,
     ResourceKey key,
     string? subresource,
-    WriteRequest request,
-    Func<JsonObject, JsonObject> change) : Write(request.Warnings)
+    WriteRequest options,
+    Func<JsonObject, JsonObject> change) : Write(admission, options.Warnings)
 {
     private Record? _record;
     private ResourceObject? _result;
@@ -33,7 +32,7 @@ internal sealed class Update(
     /// <summary>The object after the write.</summary>
     public ResourceObject Updated => _result!.At(Revision > 0 ? Revision : _record!.Modified.Value);
 
-    public WriteRequest Request => request;
+    public WriteRequest Request => options;
 
     public override bool IsRenewal => KindTable.RulesOf(key.Resource).IsRenewed;
 
@@ -43,94 +42,91 @@ internal sealed class Update(
     // Set by patches.
     private JsonNode? Patch { get; init; }
 
-    private bool IsWithoutSpec { get; init; }
+    private bool CanOmitSpec { get; init; }
 
     /// <summary>Creates an update that applies a patch.</summary>
     public static Update Of(
-        PipelineContext context,
+        AdmissionChain admission,
         ResourceKey key,
         string? subresource,
         PatchKind kind,
         JsonNode patch,
-        WriteRequest request)
-    {
-        // A status patch cannot change the spec, which is most of a pod, so skip copying and validating it. Custom
-        // resource schemas can validate across the whole object, so they need it.
-        var isWithoutSpec = subresource == "status" && key.Resource.Custom is null
-            && kind != PatchKind.Json && patch is JsonObject members
-            && members.All(member => member.Key is "metadata" or "status" or "apiVersion" or "kind");
-        return new Update(context, key, subresource, request, Apply) { Patch = patch, IsWithoutSpec = isWithoutSpec };
-
-        JsonObject Apply(JsonObject existing)
+        WriteRequest options) =>
+        new(admission, key, subresource, options,
+            existing => Api.Patches.Patch.Apply(kind, existing, patch, key.Resource))
         {
-            if (!isWithoutSpec || existing["spec"] is not { } spec)
-            {
-                return Api.Patches.Patch.Apply(kind, existing, patch, key.Resource);
-            }
-
-            // Detach the spec while the rest is cloned.
-            existing["spec"] = new JsonObject();
-            try
-            {
-                return Api.Patches.Patch.Apply(kind, existing, patch, key.Resource);
-            }
-            finally
-            {
-                existing["spec"] = spec;
-            }
-        }
-    }
+            Patch = patch,
+            // A status patch cannot change the spec, which is most of a pod, so it need not be copied and validated.
+            // Custom resource schemas can validate across the whole object, so they need it.
+            CanOmitSpec = subresource == "status" && key.Resource.Custom is null
+                && kind != PatchKind.Json && patch is JsonObject members
+                && members.All(member => member.Key is "metadata" or "status" or "apiVersion" or "kind"),
+        };
 
     public override ApiException ConflictError() => ApiErrors.StaleConflict(key.Resource, key.Name);
 
-    protected override Transaction? BuildTransaction(StoreView view)
+    protected internal override AdmissionRequest Build(StoreView view)
     {
         if (key.Resource.Custom is not null)
         {
-            key = key with { Resource = context.Kinds.Find(key.Resource, view).Resource };
+            key = key with { Resource = Context.Kinds.Find(key.Resource, view).Resource };
         }
 
-        _record = context.Require(view, key);
+        _record = Context.Require(view, key);
         var existing = StoredObjects.ToDocument(_record);
         existing.Metadata()["resourceVersion"] = _record.Modified.ToString();
-        var draft = new Draft(key.Resource, change(existing), request)
+        var target = new AdmissionTarget(key.Resource, subresource, AdmissionOperation.Update);
+        var isWithoutSpec = CanOmitSpec && Admission.AllowsFastPath(view, target);
+        var draft = new Draft(target, options, view)
         {
             Namespace = key.Namespace,
-            Name = key.Name,
-            Existing = existing,
-            Subresource = subresource,
+            PathName = key.Name,
+            Object = isWithoutSpec ? ChangeWithoutSpec(existing) : change(existing),
+            OldObject = existing,
+            OldRevision = _record.Modified.Value,
+            DryRun = options.DryRun,
             Patch = Patch,
-            IsWithoutSpec = IsWithoutSpec,
+            IsWithoutSpec = isWithoutSpec,
         };
-        var stored = WriteSteps.Run(context, draft, view);
-        _result = WriteSteps.ToObject(draft.Document, stored, key.Resource);
-        var isGone = Deletion.IsGone(draft.Document, key.Resource);
-        var charges = QuotaAdmission.Charge(
-            context.Values, view, key.Resource, key.Namespace, existing, isGone ? null : draft.Document);
-        var counts = KindTable.RulesOf(key.Resource).CountsItsNamespace;
-        if (counts && !JsonNode.DeepEquals(existing["spec"], draft.Document["spec"]))
-        {
-            // Touch the namespace, so that concurrent creates that were admitted under the old limits are retried.
-            var namespaceRecord = NamespaceLifecycle.Find(view, key.Resource, key.Namespace)!;
-            charges = [.. charges, Replacement.Touching(namespaceRecord)];
-        }
+        WriteSteps.Build(Context, draft);
+        return draft;
+    }
 
-        LockKey = charges.Count > 0 || counts ? key.Namespace : null;
-        if (draft.Condition is not null) LockKey = ServiceAdmission.LockKey;
-        if (request.DryRun) return null;
-        if (isGone) return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
+    protected internal override void Validate(AdmissionRequest request) =>
+        WriteSteps.ValidateUpdate(Context, (Draft)request);
+
+    protected internal override Transaction? Commit(AdmissionRequest request)
+    {
+        var (record, document, existing) = (_record!, request.Object!, request.OldObject!);
+        request.IsRemoval = Deletion.IsGone(document, key.Resource);
+        Admission.Commit(request);
+        var stored = WriteSteps.Encode(document, key.Resource);
+        _result = WriteSteps.ToObject(document, stored, key.Resource);
+        if (request.IsRemoval) return Transaction.DeleteIf(record.Key, record.Modified);
         // A no-op write creates no revision and no event.
-        if (stored.AsSpan().SequenceEqual(_record.Value.Span)) return null;
-        if (JsonNode.DeepEquals(draft.Document["status"], existing["status"])
-            && JsonNode.DeepEquals(draft.Document, existing))
+        if (stored.AsSpan().SequenceEqual(record.Value.Span)) return null;
+        if (JsonNode.DeepEquals(document["status"], existing["status"]) && JsonNode.DeepEquals(document, existing))
         {
             // Only field order or empty values differ, so respond with the stored object.
-            _result = WriteSteps.ToObject(StoredObjects.ToDocument(_record), _record.Value.ToArray(), key.Resource);
+            _result = WriteSteps.ToObject(StoredObjects.ToDocument(record), record.Value.ToArray(), key.Resource);
             return null;
         }
 
-        var put = Transaction.PutIf(_record.Key, _record.Modified, stored);
-        if (draft.Condition is { } condition) put = put with { Compares = put.Compares.Add(condition) };
-        return put.With(charges);
+        return Transaction.PutIf(record.Key, record.Modified, stored);
+    }
+
+    private JsonObject ChangeWithoutSpec(JsonObject existing)
+    {
+        if (existing["spec"] is not { } spec) return change(existing);
+        // Detach the spec while the rest is cloned.
+        existing["spec"] = new JsonObject();
+        try
+        {
+            return change(existing);
+        }
+        finally
+        {
+            existing["spec"] = spec;
+        }
     }
 }

@@ -1,16 +1,21 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Writes;
 
 /// <summary>
-/// A write executed by <see cref="WriteLoop"/>. Subclasses build the transaction and expose the result.
+/// A write executed by <see cref="WriteLoop"/>. Every verb passes the same stages: build, mutate, validate, commit.
+/// Subclasses supply their part of each stage and expose the result (ADR 91).
 /// </summary>
 /// <param name="warnings">Warnings for the client. Those of a discarded attempt are removed.</param>
-internal abstract class Write(List<string> warnings)
+internal abstract class Write(AdmissionChain admission, List<string> warnings)
 {
     private readonly int _warningCount = warnings.Count;
+    private AsyncOutcome? _admitted;
 
     /// <summary>The error, or null if the write succeeded or was a no-op.</summary>
     public ApiException? Rejection { get; set; }
@@ -18,24 +23,43 @@ internal abstract class Write(List<string> warnings)
     /// <summary>The revision that the write created, or 0 if nothing was stored.</summary>
     public long Revision { get; set; }
 
-    /// <summary>
-    /// The lock to hold while committing, or null. Writes that update the same quotas share a key, since they would
-    /// conflict.
-    /// </summary>
-    public string? LockKey { get; protected set; }
+    /// <summary>The lock to hold while committing, or null. See <see cref="AdmissionRequest.LockKey"/>.</summary>
+    public string? LockKey { get; private set; }
+
+    /// <summary>Whether the last attempt stopped because <see cref="AdmitAsync"/> must run first.</summary>
+    public bool NeedsAsyncAdmission { get; private set; }
+
+    /// <summary>True for the server's own follow-up to a write that external services have already admitted.</summary>
+    public bool SkipsAsyncAdmission { get; init; }
 
     /// <summary>Whether the write renews a Lease, and is therefore batched with others.</summary>
     public virtual bool IsRenewal => false;
 
-    /// <summary>Prepares one attempt against a view. On rejection, sets <see cref="Rejection"/>.</summary>
+    protected AdmissionChain Admission => admission;
+
+    protected PipelineContext Context => admission.Context;
+
+    protected List<string> Warnings => warnings;
+
+    /// <summary>
+    /// Runs the synchronous stages of one attempt against a view. On rejection, sets <see cref="Rejection"/>.
+    /// </summary>
     /// <returns>The transaction, conditional on the state that it read, or null if there is nothing to store.</returns>
     public Transaction? Prepare(StoreView view)
     {
-        warnings.RemoveRange(_warningCount, warnings.Count - _warningCount);
-        (Rejection, LockKey) = (null, null);
+        Reset();
         try
         {
-            return BuildTransaction(view);
+            if (TryFastPath(view, out var transaction)) return transaction;
+            var request = Build(view);
+            admission.Mutate(request);
+            var isAdmitted = SkipsAsyncAdmission || TryReuseAdmission(request);
+            if (!isAdmitted && (NeedsAsyncAdmission = admission.NeedsAsync(request))) return null;
+            RunValidation(request);
+            if (!isAdmitted && (NeedsAsyncAdmission = admission.NeedsAsync(request))) return null;
+            transaction = Commit(request);
+            LockKey = request.LockKey;
+            return request.DryRun || transaction is null ? null : request.Complete(transaction);
         }
         catch (ApiException rejection)
         {
@@ -44,13 +68,73 @@ internal abstract class Write(List<string> warnings)
         }
     }
 
+    /// <summary>
+    /// Runs the asynchronous stages and keeps their outcome for as long as the stored object is unchanged. On
+    /// rejection, sets <see cref="Rejection"/>.
+    /// </summary>
+    public async Task AdmitAsync(StoreView view, CancellationToken cancellationToken)
+    {
+        Reset();
+        try
+        {
+            var request = Build(view);
+            admission.Mutate(request);
+            var start = warnings.Count;
+            await admission.MutateAsync(request, cancellationToken);
+            var (mutated, added) = ((JsonObject?)request.Object?.DeepClone(), warnings[start..]);
+            RunValidation(request);
+            start = warnings.Count;
+            await admission.ValidateAsync(request, cancellationToken);
+            _admitted = new(request.OldRevision, mutated, [.. added, .. warnings[start..]]);
+        }
+        catch (ApiException rejection)
+        {
+            Rejection = rejection;
+        }
+    }
+
     /// <summary>Returns the error for a write that conflicted in every attempt.</summary>
     public abstract ApiException ConflictError();
 
     /// <summary>
-    /// Builds the transaction. Called once per attempt, with a newer view each time; must modify only its own copies.
+    /// Builds the transaction without the other stages, if <see cref="AdmissionChain.AllowsFastPath"/> permits it.
     /// </summary>
-    /// <returns>Null for a no-op or a dry run.</returns>
-    /// <exception cref="ApiException">The write is rejected.</exception>
-    protected abstract Transaction? BuildTransaction(StoreView view);
+    protected virtual bool TryFastPath(StoreView view, out Transaction? transaction)
+    {
+        transaction = null;
+        return false;
+    }
+
+    /// <summary>Reads the stored object and computes the new one. Must modify only its own copies.</summary>
+    protected internal abstract AdmissionRequest Build(StoreView view);
+
+    /// <summary>Checks preconditions, sets server-managed fields and validates the mutated object.</summary>
+    protected internal abstract void Validate(AdmissionRequest request);
+
+    /// <summary>Runs the plug-ins' commit stage and builds the transaction on the object itself.</summary>
+    /// <returns>Null for a no-op.</returns>
+    protected internal abstract Transaction? Commit(AdmissionRequest request);
+
+    private void Reset()
+    {
+        warnings.RemoveRange(_warningCount, warnings.Count - _warningCount);
+        (Rejection, LockKey, NeedsAsyncAdmission) = (null, null, false);
+    }
+
+    private void RunValidation(AdmissionRequest request)
+    {
+        admission.Allocate(request);
+        Validate(request);
+        admission.Validate(request);
+    }
+
+    private bool TryReuseAdmission(AdmissionRequest request)
+    {
+        if (_admitted?.OldRevision != request.OldRevision) return false;
+        request.Object = (JsonObject?)_admitted.Object?.DeepClone();
+        warnings.AddRange(_admitted.Warnings);
+        return true;
+    }
+
+    private sealed record AsyncOutcome(long OldRevision, JsonObject? Object, List<string> Warnings);
 }

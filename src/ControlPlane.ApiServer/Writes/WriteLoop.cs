@@ -29,6 +29,31 @@ internal static class WriteLoop
     public static async Task ExecuteAsync(
         this PipelineContext context, IReadOnlyList<Write> writes, CancellationToken cancellationToken)
     {
+        // Writes that wait for an external service leave the batch, so that they do not delay the others' commit.
+        if (await context.CommitAsync(writes, cancellationToken) is not { } deferred) return;
+        await Parallel.ForEachAsync(
+            deferred, new ParallelOptions { MaxDegreeOfParallelism = 32, CancellationToken = cancellationToken },
+            (write, token) => context.AdmitAndCommitAsync(write, token));
+    }
+
+    private static async ValueTask AdmitAndCommitAsync(
+        this PipelineContext context, Write write, CancellationToken cancellationToken)
+    {
+        for (var attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            // The view is linearizable, so a rejection is final and needs no second call.
+            await write.AdmitAsync(await context.Store.ReadAsync(cancellationToken), cancellationToken);
+            if (write.Rejection is not null || await context.CommitAsync([write], cancellationToken) is null) return;
+        }
+
+        write.Rejection = write.ConflictError();
+    }
+
+    /// <returns>The writes that need asynchronous admission first, or null. No lock is held on return.</returns>
+    private static async Task<List<Write>?> CommitAsync(
+        this PipelineContext context, IReadOnlyList<Write> writes, CancellationToken cancellationToken)
+    {
+        List<Write>? deferred = null;
         var view = context.Store.Latest;
         SemaphoreSlim? heldLock = null;
         try
@@ -40,7 +65,7 @@ internal static class WriteLoop
                 foreach (var write in writes)
                 {
                     if (write.Prepare(view) is { } command) proposed.Add((write, command));
-                    else if (attempt == 1) open.Add(write);
+                    else if (attempt == 1 && !write.NeedsAsyncAdmission) open.Add(write);
                 }
 
                 // Only single writes take a lock.
@@ -53,17 +78,22 @@ internal static class WriteLoop
                     continue;
                 }
 
+                for (var i = 0; i < writes.Count; i++)
+                {
+                    if (writes[i].NeedsAsyncAdmission) (deferred ??= []).Add(writes[i]);
+                }
+
                 var unconfirmedCount = open.Count;
                 if (proposed.Count > 0) await context.ProposeAsync(proposed, open, cancellationToken);
                 if (attempt == AttemptsMax)
                 {
                     foreach (var write in open) write.Rejection = write.ConflictError();
-                    return;
+                    return deferred;
                 }
 
-                if (open.Count == 0) return;
+                if (open.Count == 0) return deferred;
                 var newest = await context.Store.ReadAsync(cancellationToken);
-                if (open.Count == unconfirmedCount && ReferenceEquals(newest, view)) return;
+                if (open.Count == unconfirmedCount && ReferenceEquals(newest, view)) return deferred;
                 (view, writes) = (newest, open);
             }
         }

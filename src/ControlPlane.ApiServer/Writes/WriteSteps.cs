@@ -7,11 +7,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
-using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Context;
-using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Writes;
 
@@ -32,19 +29,46 @@ internal static class WriteSteps
     // With 27^5 suffixes, a few attempts are enough to find a free name.
     private const int GeneratedNamesMax = 8;
 
-    /// <returns>The bytes to store.</returns>
-    public static byte[] Run(PipelineContext context, Draft draft, StoreView view)
+    /// <summary>Prunes and defaults a new document, and generates its name.</summary>
+    public static void Build(PipelineContext context, Draft draft)
     {
         DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
         RequireMatchingName(draft);
         Clean(draft);
-        Default(context, draft, view);
-        Admit(context, draft, view);
-        Prepare(context, draft);
+        Default(context, draft);
+    }
+
+    /// <summary>Prunes and defaults a document that an external service has changed.</summary>
+    public static void Renormalize(Draft draft)
+    {
+        DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
+        RequireMatchingName(draft);
+        if (CustomKind.Of(draft.Resource) is { } custom)
+        {
+            custom.Clean(draft.Document, null, FieldValidation.Ignore, [], []);
+        }
+        else DocumentReader.Clean(draft.Document, draft.Resource, FieldValidation.Ignore, [], []);
+        CanonicalForm.Apply(draft.Document, draft.Resource);
+        KindTable.RulesOf(draft.Resource).Default(draft.Document);
+    }
+
+    /// <summary>Sets the server-managed fields of a new object and validates it.</summary>
+    public static void ValidateCreate(PipelineContext context, Draft draft, string uid)
+    {
+        SetCreateMetadata(context, draft.Document.Metadata(), uid);
+        KindTable.RulesOf(draft.Resource).PrepareForCreate(draft.Document, new(context.Now, uid, draft.Caller.Name));
         Validate(draft);
-        Allow(context, draft, view);
-        Warn(draft, view);
-        return Encode(draft.Document, draft.Resource);
+    }
+
+    /// <summary>Checks an update's preconditions, restores the fields that it cannot change and validates it.</summary>
+    public static void ValidateUpdate(PipelineContext context, Draft draft)
+    {
+        var (metadata, existing) = (draft.Document.Metadata(), draft.OldObject!);
+        RequirePreconditions(metadata, existing.Metadata(), draft);
+        CarryOverMetadata(metadata, existing.Metadata());
+        var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Caller.Name);
+        KindTable.RulesOf(draft.Resource).PrepareForUpdate(draft.Document, existing, draft.Subresource, writer);
+        Validate(draft);
     }
 
     /// <summary>Encodes a document for storage.</summary>
@@ -94,14 +118,14 @@ internal static class WriteSteps
             metadata["namespace"] = draft.Namespace;
         }
 
-        if (draft.Name is null) return;
-        if (metadata.Text("name") is { Length: > 0 } name && name != draft.Name)
+        if (draft.PathName is null) return;
+        if (metadata.Text("name") is { Length: > 0 } name && name != draft.PathName)
         {
             throw ApiErrors.BadRequest($"the name of the object ({name}) does not match the name on the URL"
-                + $" ({draft.Name})");
+                + $" ({draft.PathName})");
         }
 
-        metadata["name"] = draft.Name;
+        metadata["name"] = draft.PathName;
     }
 
     // Checks field types and handles unknown fields.
@@ -121,121 +145,45 @@ internal static class WriteSteps
             draft.Document, draft.Resource, request.Validation, [.. request.DuplicateKeys], request.Warnings);
     }
 
-    private static void Default(PipelineContext context, Draft draft, StoreView view)
+    private static void Default(PipelineContext context, Draft draft)
     {
         var rules = KindTable.RulesOf(draft.Resource);
         CanonicalForm.Apply(draft.Document, draft.Resource);
         if (!draft.IsWithoutSpec) rules.Default(draft.Document);
         // Normalize the stored object too, so that a form written by an earlier release does not count as a change. A
         // status write keeps the stored spec as it is.
-        if (draft is { Existing: { } existing, Subresource: not "status", Resource.Custom: null })
+        if (draft is { OldObject: { } existing, Subresource: not "status", Resource.Custom: null })
         {
             CanonicalForm.Apply(existing, draft.Resource);
             rules.Default(existing);
         }
 
         var metadata = draft.Document.Metadata();
-        if (draft.Existing is not null || metadata.Text("name").Length > 0) return;
+        if (draft.OldObject is not null || metadata.Text("name").Length > 0) return;
         if (metadata.Text("generateName") is not { Length: > 0 } prefix) return;
         for (var attempt = 0; attempt < GeneratedNamesMax; attempt++)
         {
             var name = prefix + context.Ids.NewNameSuffix();
             metadata["name"] = name;
-            if (view.Find(draft.Resource, draft.Namespace, name) is null) return;
+            if (draft.View.Find(draft.Resource, draft.Namespace, name) is null) return;
         }
-    }
-
-    private static void Admit(PipelineContext context, Draft draft, StoreView view)
-    {
-        if (draft.Existing is null)
-        {
-            draft.NamespaceRecord = NamespaceLifecycle.Find(view, draft.Resource, draft.Namespace);
-            NamespaceLifecycle.AdmitCreate(
-                draft.NamespaceRecord, draft.Resource, draft.Namespace, draft.Document.Metadata().Text("name"));
-        }
-
-        var others = StoredSurroundings.Of(view, context.NodeLoss);
-        var rules = KindTable.RulesOf(draft.Resource);
-        rules.Admit(draft.Document, draft.Existing is null, others);
-        if (rules.Limited == LimitedAmounts.ContainerResources && draft.Existing is null)
-        {
-            LimitRangeAdmission.Default(draft.Document, context.Values, view, draft.Namespace);
-        }
-
-        if (rules.HasOwnAddress && draft.Subresource is null)
-        {
-            draft.Condition = ServiceAdmission.Admit(draft.Document, draft.Existing, view);
-        }
-
-        if (rules.HasPodRange && draft.Subresource is null)
-        {
-            draft.Condition = NodeAdmission.Admit(draft.Document, draft.Existing, view, draft.Request.Warnings);
-        }
-    }
-
-    private static void Prepare(PipelineContext context, Draft draft)
-    {
-        var rules = KindTable.RulesOf(draft.Resource);
-        var metadata = draft.Document.Metadata();
-        if (draft.Existing is not { } existing)
-        {
-            SetCreateMetadata(context, metadata);
-            rules.PrepareForCreate(
-                draft.Document, new WriteContext(context.Now, metadata.Text("uid"), draft.Request.Caller.Name));
-            return;
-        }
-
-        RequirePreconditions(metadata, existing.Metadata(), draft);
-        CarryOverMetadata(metadata, existing.Metadata());
-        var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Request.Caller.Name);
-        rules.PrepareForUpdate(draft.Document, existing, draft.Subresource, writer);
     }
 
     private static void Validate(Draft draft)
     {
         var (document, resource) = (draft.Document, draft.Resource);
-        var errors = ObjectValidation.Validate(document, draft.Existing, resource, draft.Subresource);
+        var errors = ObjectValidation.Validate(document, draft.OldObject, resource, draft.Subresource);
         if (errors.Any) throw ApiErrors.Invalid(resource.Kind, document.Metadata().Text("name"), errors);
     }
 
-    // Applies namespace limits to a valid document.
-    private static void Allow(PipelineContext context, Draft draft, StoreView view)
-    {
-        var rules = KindTable.RulesOf(draft.Resource);
-        if (rules.Limited == LimitedAmounts.ContainerResources
-            && draft is { Existing: null } or { Subresource: "resize" })
-        {
-            LimitRangeAdmission.Check(draft.Document, context.Values, view, draft.Namespace);
-        }
-
-        if (rules.Limited == LimitedAmounts.Storage && draft.Subresource is null)
-        {
-            LimitRangeAdmission.CheckClaim(draft.Document, context.Values, view, draft.Namespace);
-        }
-
-        if (rules.CountsItsNamespace && draft.Subresource is null)
-        {
-            QuotaAdmission.Count(draft.Document, context.Values, view, context.Kinds.At(view), draft.Namespace!);
-        }
-
-        if (rules.NamesKinds) draft.Condition = NameAdmission.Admit(draft.Document, context.Values, view, context.Now);
-    }
-
-    private static void Warn(Draft draft, StoreView view)
-    {
-        if (draft.Subresource is not null) return;
-        KindTable.RulesOf(draft.Resource).Warn(draft.Document, draft.Request.Warnings);
-        new NodeFeatureWarnings(view, draft.Request.Warnings).Add(draft.Document, draft.Resource);
-    }
-
-    private static void SetCreateMetadata(PipelineContext context, JsonObject metadata)
+    private static void SetCreateMetadata(PipelineContext context, JsonObject metadata, string uid)
     {
         if (metadata.Text("resourceVersion").Length > 0)
         {
             throw ApiErrors.BadRequest("resourceVersion should not be set on objects to be created");
         }
 
-        metadata["uid"] = context.Ids.NewUid();
+        metadata["uid"] = uid;
         metadata["creationTimestamp"] = Timestamps.Format(context.Now);
         // Only the server may set these.
         foreach (var name in (ReadOnlySpan<string>)

@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pipeline;
@@ -189,7 +190,7 @@ internal sealed partial class ClusterStage : IScenarioTarget
         var named = pods.Items.Where(pod => pod.Name.StartsWith(beginning, StringComparison.Ordinal));
         await _pipeline.EvictAsync(
             named.OrderBy(pod => pod.As<Pod>().IsReady ? 0 : 1).First().Key,
-            new DeleteRequest(null, null, null, null, DryRun: false, []), CancellationToken.None);
+            new DeleteRequest(Caller.Server, null, null, null, null, DryRun: false, []), CancellationToken.None);
     }
 
     private Task CreateAsync(ResourceDescriptor resource, string json)

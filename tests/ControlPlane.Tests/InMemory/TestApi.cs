@@ -197,7 +197,7 @@ internal sealed class TestApi : FaultInjectingClient
     }
 
     /// <summary>Generates deterministic IDs.</summary>
-    private sealed class SequentialIds : IdSource
+    internal sealed class SequentialIds : IdSource
     {
         private int _count;
 

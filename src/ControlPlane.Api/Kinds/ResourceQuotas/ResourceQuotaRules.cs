@@ -17,6 +17,7 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
         "Terminating", "NotTerminating", "BestEffort", "NotBestEffort", "PriorityClass", "CrossNamespacePodAffinity",
     ];
 
+    [Obsolete("The server's admission plug-ins select their own kinds.")]
     public override bool CountsItsNamespace => true;
 
     internal override void ValidateKind(JsonObject document, FieldErrors errors)

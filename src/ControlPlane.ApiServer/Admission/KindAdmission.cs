@@ -1,20 +1,38 @@
 using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Gives kind rules read access to the other objects in a store view.</summary>
-internal static class StoredSurroundings
+/// <summary>Runs the admission rules and warnings of the object's own kind.</summary>
+internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
 {
     // Caches each resource's key range, because every pod create needs it.
     private static readonly ConcurrentDictionary<ResourceDescriptor, (byte[] Start, byte[] End)> Ranges = [];
 
-    public static Surroundings Of(StoreView view, NodeLossTimes nodeLoss)
+    public override bool Handles(in AdmissionTarget target) =>
+        target.CreatesObject || target.Operation == AdmissionOperation.Update;
+
+    // No kind has rules about other objects for a status update.
+    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
+
+    public override void Mutate(AdmissionRequest request) => KindTable.RulesOf(request.Resource)
+        .Admit(request.Object!, request.OldObject is null, SurroundingsOf(request.View, context.NodeLoss));
+
+    public override void Validate(AdmissionRequest request)
+    {
+        if (request.Subresource is not null) return;
+        KindTable.RulesOf(request.Resource).Warn(request.Object!, request.Warnings);
+        new NodeFeatureWarnings(request.View, request.Warnings).Add(request.Object!, request.Resource);
+    }
+
+    private static Surroundings SurroundingsOf(StoreView view, NodeLossTimes nodeLoss)
     {
         return new(Find, Having, nodeLoss.NotReadyTolerationSeconds, nodeLoss.UnreachableTolerationSeconds);
 

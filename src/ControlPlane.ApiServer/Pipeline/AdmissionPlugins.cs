@@ -1,0 +1,23 @@
+using System.Collections.Immutable;
+using ControlPlane.ApiServer.Admission;
+
+namespace ControlPlane.ApiServer.Pipeline;
+
+/// <summary>The admission plug-ins, in the order in which each stage runs them.</summary>
+internal static class AdmissionPlugins
+{
+    /// <param name="pipeline">Still under construction, so plug-ins must not call it from their constructors.</param>
+    public static ImmutableArray<AdmissionPlugin> For(ApiPipeline pipeline) =>
+    [
+        new NamespaceLifecycle(),
+        new KindAdmission(pipeline.Context),
+        new LimitRangeAdmission(pipeline.Context.Values),
+
+        // Policies and webhooks belong here: after the built-in checks, and before anything is allocated or charged.
+
+        new ServiceAdmission(),
+        new NodeAdmission(),
+        new DefinitionNameAdmission(pipeline.Context),
+        new QuotaAdmission(pipeline.Context),
+    ];
+}
