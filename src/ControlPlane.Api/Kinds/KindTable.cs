@@ -29,6 +29,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ReplicationControllers;
 using ControlPlane.Api.Kinds.ResourceQuotas;
+using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
@@ -103,6 +104,10 @@ public static class KindTable
         new("networking.k8s.io/v1/servicecidrs", null, new ServiceCidrRules(), "status"),
         new("node.k8s.io/v1/runtimeclasses", null, new RuntimeClassRules()),
         new("policy/v1/poddisruptionbudgets", typeof(PodDisruptionBudget), new PodDisruptionBudgetRules(), "status"),
+        new("rbac.authorization.k8s.io/v1/clusterrolebindings", null, new RoleBindingRules(isNamespaced: false)),
+        new("rbac.authorization.k8s.io/v1/clusterroles", typeof(ClusterRole), new RoleRules(isNamespaced: false)),
+        new("rbac.authorization.k8s.io/v1/rolebindings", null, new RoleBindingRules(isNamespaced: true)),
+        new("rbac.authorization.k8s.io/v1/roles", null, new RoleRules(isNamespaced: true)),
         new("resource.k8s.io/v1/deviceclasses", null, new DeviceClassRules()),
         new("resource.k8s.io/v1/resourceclaims", null, new ResourceClaimRules(), "status"),
         new("resource.k8s.io/v1/resourceclaimtemplates", null, new ResourceClaimTemplateRules()),
@@ -125,8 +130,10 @@ public static class KindTable
 
         // Computed from the request and never stored.
         new("authentication.k8s.io/v1/selfsubjectreviews"),
+        new("authorization.k8s.io/v1/localsubjectaccessreviews"),
         new("authorization.k8s.io/v1/selfsubjectaccessreviews"),
         new("authorization.k8s.io/v1/selfsubjectrulesreviews"),
+        new("authorization.k8s.io/v1/subjectaccessreviews"),
     ];
 
     private static readonly FrozenDictionary<ResourceDescriptor, KindRules> RulesByKind =

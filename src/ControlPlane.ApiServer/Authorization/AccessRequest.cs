@@ -1,4 +1,4 @@
-using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Authorization;
 
@@ -14,16 +14,19 @@ namespace ControlPlane.ApiServer.Authorization;
 public readonly record struct AccessRequest(
     string Verb, string Group, string Resource, string? Subresource, string? Namespace, string? Name, string Path)
 {
-    public static AccessRequest ForPath(string verb, string path) => new(verb, "", "", null, null, null, path);
+    public bool IsResource { get; private init; } = true;
 
-    public bool IsResource => Resource.Length > 0;
+    /// <summary>The resource as a rule names it, such as <c>pods</c> or <c>pods/log</c>.</summary>
+    public string ResourcePath => Subresource is null ? Resource : $"{Resource}/{Subresource}";
 
-    /// <summary>Returns Kubernetes' denial message, without the prefix that names the object.</summary>
-    public string DenialFor(Caller caller)
+    public static AccessRequest ForPath(string verb, string path) =>
+        new(verb, "", "", null, null, null, path) { IsResource = false };
+
+    /// <remarks>As in Kubernetes, a Namespace object counts as being in its own namespace.</remarks>
+    public static AccessRequest For(
+        string verb, ResourceDescriptor resource, string? @namespace, string? name = null, string? subresource = null)
     {
-        if (!IsResource) return $"User \"{caller.Name}\" cannot {Verb} path \"{Path}\"";
-        var what = Subresource is null ? Resource : $"{Resource}/{Subresource}";
-        var scope = Namespace is null ? "at the cluster scope" : $"in the namespace \"{Namespace}\"";
-        return $"User \"{caller.Name}\" cannot {Verb} resource \"{what}\" in API group \"{Group}\" {scope}";
+        var scope = resource.IsNamespaced ? @namespace : resource is { Plural: "namespaces", Group: "" } ? name : null;
+        return new(verb, resource.Group, resource.Plural, subresource, scope is "" ? null : scope, name, "");
     }
 }

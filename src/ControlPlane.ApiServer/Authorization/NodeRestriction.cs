@@ -81,8 +81,6 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
         throw ApiErrors.Forbidden(key.Resource, key.Name, $"the pod is not bound to {scope}, the node of this agent");
     }
 
-    /// <summary>Checks an object that an agent creates.</summary>
-    /// <exception cref="ApiException">403.</exception>
     public static void CheckCreated(NodeScope scope, ResourceDescriptor resource, JsonObject document)
     {
         if (resource.QualifiedName is "nodes" or "leases.coordination.k8s.io")
@@ -91,7 +89,9 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
         }
     }
 
-    private static void RequireCovered(NodeScope scope, ResourceDescriptor resource, string name)
+    /// <summary>Checks the name of a Node or Lease.</summary>
+    /// <exception cref="ApiException">403.</exception>
+    public static void RequireCovered(NodeScope scope, ResourceDescriptor resource, string name)
     {
         if (!scope.Covers(name))
         {

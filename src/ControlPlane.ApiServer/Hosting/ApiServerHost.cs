@@ -10,6 +10,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Discovery;
+using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Limits;
 using ControlPlane.ApiServer.Live;
@@ -71,6 +72,9 @@ public sealed class ApiServerHost : IAsyncDisposable
 
     /// <summary>The API client for in-process components.</summary>
     public InProcessClient Client { get; }
+
+    /// <summary>Authorizes users of in-process components, such as the dashboard.</summary>
+    public IAuthorizer Authorizer => _pipeline.Authorizer;
 
     /// <summary>The range of revisions at which this server can serve a list.</summary>
     public (long Oldest, long Newest) Revisions
@@ -218,7 +222,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
         builder.Services.AddSingleton(logging);
         builder.Services.AddRoutingCore();
-        builder.Services.AddSingleton(new LiveContext(pipeline, options.Authorizer, stopping));
+        builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
         builder.Services.AddSignalR().AddMessagePackProtocol();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         return builder.Build();
@@ -298,13 +302,12 @@ public sealed class ApiServerHost : IAsyncDisposable
             bodies,
             responses,
             new WatchEndpoint(pipeline, responses, stopping),
-            new SelfReviews(options.Authorizer),
+            new SelfReviews(new(pipeline.Authorizer)),
             new NodeRestriction(store, pipeline.Context.Values),
             subresources);
-        return new ApiMiddleware(
-            new Authenticator(options.Tokens, options.Nodes),
-            options.Authorizer,
-            new CorsPolicy(options.AllowedOrigins),
+        var origins = new CorsPolicy(options.AllowedOrigins);
+        var router = new RequestRouter(
+            origins,
             pipeline.Context.Kinds,
             resources,
             new ReportEndpoint(pipeline, bodies),
@@ -312,9 +315,14 @@ public sealed class ApiServerHost : IAsyncDisposable
             new ServerEndpoint(
                 options, store, pipeline.Feeds, bootstrap, counters,
                 new MemberEndpoint(store, store as IMemberOperations),
-                options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null, stopping),
-            responses,
+                options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null, stopping));
+        return new ApiMiddleware(
+            origins,
+            new Authenticator(options.Tokens, options.Nodes),
+            new AuthorizationFilter(pipeline.Authorizer, options.Time),
             limits,
+            router,
+            responses,
             counters,
             logging.CreateLogger<ApiMiddleware>());
     }

@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.Replica;
@@ -49,9 +48,6 @@ public sealed record ApiServerOptions
 
     /// <summary>The CORS origins that may use the live streams, such as <c>https://board.example.com</c>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
-
-    /// <summary>Authorizes requests.</summary>
-    public IAuthorizer Authorizer { get; init; } = new GroupAuthorizer();
 
     /// <summary>If null, YAML requests fail with 415 or 406.</summary>
     public IYamlCodec? Yaml { get; init; }

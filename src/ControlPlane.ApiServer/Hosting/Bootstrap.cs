@@ -20,8 +20,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.ApiServer.Hosting;
 
 /// <summary>
-/// Creates the objects that every cluster has: system namespaces and priority classes, the default StorageClass, and
-/// the servers' endpoints. Every server runs it at startup; existing objects are left unchanged.
+/// Creates the objects that every cluster has: system namespaces and priority classes, the default StorageClass and
+/// roles, and the servers' endpoints. Every server runs it at startup.
 /// </summary>
 internal sealed partial class Bootstrap(
     ApiPipeline pipeline, Func<string> advertisedAddress, RangeSettings ranges, ILogger logger)
@@ -53,6 +53,7 @@ internal sealed partial class Bootstrap(
                 await EnsurePriorityAsync("system-cluster-critical", 2_000_000_000, cancellationToken);
                 await EnsureAsync(
                     new(StorageClass.Resource, null, "local"), StorageClassDocument, cancellationToken);
+                await RoleBootstrap.RunAsync(pipeline.Context, cancellationToken);
                 await PublishRangesAsync(cancellationToken);
                 await PublishAddressAsync(cancellationToken);
                 _isDone = true;

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Watches;
 using ControlPlane.Replica;
@@ -23,11 +24,15 @@ internal sealed class ServerEndpoint(
     // The time a health check waits for a quorum read.
     private static readonly TimeSpan HealthTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>Returns whether a path is under one of this endpoint's roots.</summary>
+    public static bool Serves(string path) =>
+        RootOf(path) is "/healthz" or "/livez" or "/readyz" or "/metrics" or "/cacerts" or "/controlplane";
+
     /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
         var slash = path.IndexOf('/', 1);
-        var root = slash < 0 ? path : path[..slash];
+        var root = RootOf(path);
         switch (root)
         {
             case "/healthz" or "/livez" or "/readyz":
@@ -43,7 +48,8 @@ internal sealed class ServerEndpoint(
                 await WriteAsync(http, 200, pem, "application/x-pem-file");
                 return true;
             case "/controlplane" when path == MemberEndpoint.Root + "dashboard-links":
-                // The authorizer admits only administrators to this path.
+                // The link carries no identity, so it gives an administrator's access.
+                if (!http.Caller().IsIn(Caller.Masters)) throw ApiErrors.ForbiddenPath("it is for administrators");
                 http.Request.RequirePost();
                 await SmallBody.RespondAsync(
                     http, new JsonObject { ["link"] = options.DashboardLink(http.Request.Host.Host)?.AbsoluteUri });
@@ -55,6 +61,8 @@ internal sealed class ServerEndpoint(
                 return false;
         }
     }
+
+    private static string RootOf(string path) => path.IndexOf('/', 1) is >= 0 and var slash ? path[..slash] : path;
 
     private async Task CheckAsync(HttpContext http, string name, string? only)
     {

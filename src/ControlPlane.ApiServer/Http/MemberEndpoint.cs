@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 
@@ -14,7 +14,7 @@ namespace ControlPlane.ApiServer.Http;
 /// <param name="members">Null if the store's membership is managed externally, as with etcd.</param>
 internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? members)
 {
-    public const string Root = "/controlplane/v1/";
+    public const string Root = ServerRoutes.Root;
 
     /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
@@ -32,11 +32,6 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
             or ["snapshot"]))
         {
             return false;
-        }
-
-        if (!http.Caller().IsIn(Caller.Masters))
-        {
-            throw ApiErrors.ForbiddenPath($"only administrators ({Caller.Masters}) may use {path}");
         }
 
         if (members is null)

@@ -29,6 +29,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
         }
 
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, context.Stopping);
+        await using var guard = context.NewGuard(ending.Cancel);
         var request = RequestOf(http.Request);
         var events = Follow();
         http.Response.ContentType = "text/event-stream";
@@ -46,7 +47,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
             }
             catch (OperationCanceledException) when (ending.IsCancellationRequested)
             {
-                // Disconnect or shutdown.
+                // Disconnect, shutdown or a withdrawn permission.
                 return;
             }
             catch (ApiException exception) when (exception.Status.Code == StatusCodes.Status410Gone)
@@ -59,7 +60,8 @@ internal sealed class EventStreamEndpoint(LiveContext context)
             }
         }
 
-        IAsyncEnumerable<LiveEvent> Follow() => new LiveWatch(context).Follow(request, http.Caller(), ending.Token);
+        IAsyncEnumerable<LiveEvent> Follow() =>
+            new LiveWatch(context, guard).Follow(request, http.Caller(), ending.Token);
     }
 
     private static LiveRequest RequestOf(HttpRequest request)

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.SignalR;
 
@@ -14,23 +15,25 @@ internal sealed class LiveHub(LiveContext context) : Hub
 {
     public const string Path = "/hubs/watch";
 
-    public IAsyncEnumerable<LiveEvent> Watch(LiveRequest request, CancellationToken cancellationToken) =>
-        SendAsync((caller, ending) => new LiveWatch(context).Follow(request, caller, ending), cancellationToken);
+    private Caller Caller => Context.GetHttpContext() is { } http ? http.Caller() : Caller.Anonymous;
 
-    public IAsyncEnumerable<LiveLogLine> Logs(LiveLogRequest request, CancellationToken cancellationToken) =>
-        SendAsync((caller, ending) => new LiveLogs(context).FollowAsync(request, caller, ending), cancellationToken);
+    public IAsyncEnumerable<LiveEvent> Watch(LiveRequest request, CancellationToken cancellationToken) =>
+        SendAsync((guard, ending) => new LiveWatch(context, guard).Follow(request, Caller, ending), cancellationToken);
+
+    public IAsyncEnumerable<LiveLogLine> Logs(LiveLogRequest request, CancellationToken cancellationToken) => SendAsync(
+        (guard, ending) => new LiveLogs(context, guard).FollowAsync(request, Caller, ending), cancellationToken);
 
     public IAsyncEnumerable<SchedulingEvent> Scheduling(
-        SchedulingRequest request, CancellationToken cancellationToken) =>
-        SendAsync((caller, ending) => new LiveScheduling(context).Follow(request, caller, ending), cancellationToken);
+        SchedulingRequest request, CancellationToken cancellationToken) => SendAsync(
+        (guard, ending) => new LiveScheduling(context, guard).Follow(request, Caller, ending), cancellationToken);
 
     private async IAsyncEnumerable<T> SendAsync<T>(
-        Func<Caller, CancellationToken, IAsyncEnumerable<T>> open,
+        Func<AccessGuard, CancellationToken, IAsyncEnumerable<T>> open,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(
             cancellationToken, Context.ConnectionAborted, context.Stopping);
-        var caller = Context.GetHttpContext() is { } http ? http.Caller() : Caller.Anonymous;
+        await using var guard = context.NewGuard(ending.Cancel);
         IAsyncEnumerator<T>? events = null;
         try
         {
@@ -46,8 +49,13 @@ internal sealed class LiveHub(LiveContext context) : Hub
         {
             try
             {
-                events ??= open(caller, ending.Token).GetAsyncEnumerator(ending.Token);
-                return await events.MoveNextAsync();
+                events ??= open(guard, ending.Token).GetAsyncEnumerator(ending.Token);
+                var hasNext = await events.MoveNextAsync();
+                return guard.Denial is { } denial ? throw denial : hasNext;
+            }
+            catch (OperationCanceledException) when (guard.Denial is { } denial)
+            {
+                throw new HubException($"{denial.Status.Reason}: {denial.Message}", denial);
             }
             catch (ApiException exception)
             {

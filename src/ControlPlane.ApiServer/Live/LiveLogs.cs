@@ -15,7 +15,7 @@ using ControlPlane.Replica;
 namespace ControlPlane.ApiServer.Live;
 
 /// <summary>Streams the merged logs of a workload's pods, including pods created later.</summary>
-internal sealed class LiveLogs(LiveContext context)
+internal sealed class LiveLogs(LiveContext context, AccessGuard guard)
 {
     private const int WaitingLinesMax = 1000;
 
@@ -32,7 +32,7 @@ internal sealed class LiveLogs(LiveContext context)
         var (workload, pods) = await ResolveAsync(request, caller, cancellationToken);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var lines = Channel.CreateBounded<LiveLogLine>(WaitingLinesMax);
-        var finding = FindAsync(workload, request!, new LiveWatch(context).Follow(pods, caller, ending.Token),
+        var finding = FindAsync(workload, request!, new LiveWatch(context, guard).Follow(pods, caller, ending.Token),
             lines.Writer, ending.Token);
         try
         {
@@ -55,19 +55,13 @@ internal sealed class LiveLogs(LiveContext context)
         }
 
         if (request.TailLines < 0) throw ApiErrors.BadRequest($"tailLines is {request.TailLines}: use 0 or more");
-        var resource = new LiveWatch(context).FindResource(request.Kind, request.Resource, request.ApiVersion);
+        var resource = new LiveWatch(context, guard).FindResource(request.Kind, request.Resource, request.ApiVersion);
         var @namespace = string.IsNullOrEmpty(request.Namespace) ? "default" : request.Namespace;
-        Require(new("get", resource.Group, resource.Plural, null, @namespace, request.Name, ""), resource);
-        Require(new("get", "", "pods", "log", @namespace, null, ""), Pod.Resource);
+        guard.Require(caller, AccessRequest.For("get", resource, @namespace, request.Name));
+        guard.Require(caller, AccessRequest.For("get", Pod.Resource, @namespace, subresource: "log"));
         var key = new ResourceKey(resource, resource.IsNamespaced ? @namespace : null, request.Name);
         var workload = await context.Pipeline.GetAsync(key, Freshness.Consistent, cancellationToken);
         return (workload, new() { Kind = "Pod", ApiVersion = "v1", Namespace = @namespace });
-
-        void Require(AccessRequest access, ResourceDescriptor asked)
-        {
-            if (context.Authorizer.Allows(caller, access)) return;
-            throw ApiErrors.Forbidden(asked, access.Name, access.DenialFor(caller));
-        }
     }
 
     // Starts a reader for each container run. On cancellation, waits for the readers to finish.

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
@@ -13,7 +14,7 @@ namespace ControlPlane.ApiServer.Live;
 /// Streams scheduling decisions. The scheduler runs on one server, but its bindings and reasons are stored in the pods,
 /// so any server can serve this stream and a client can resume on another.
 /// </summary>
-internal sealed class LiveScheduling(LiveContext context)
+internal sealed class LiveScheduling(LiveContext context, AccessGuard guard)
 {
     private const int ChangesPerRead = 512;
 
@@ -34,7 +35,7 @@ internal sealed class LiveScheduling(LiveContext context)
             Namespace = request?.Namespace,
             ResourceVersion = request?.ResourceVersion,
         };
-        var selection = new LiveWatch(context).Resolve(pods, caller, out var afterRevision);
+        var selection = new LiveWatch(context, guard).Resolve(pods, caller, out var afterRevision);
         return FollowAsync(selection, afterRevision, cancellationToken);
     }
 

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
@@ -15,7 +16,7 @@ namespace ControlPlane.ApiServer.Live;
 /// resourceVersion, only the changes after it. The snapshot is in revision order, so a client can resume from any
 /// event.
 /// </summary>
-internal sealed class LiveWatch(LiveContext context)
+internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
 {
     // Bounds the references that a slow client holds. The changes themselves are shared by all watchers.
     private const int ChangesMax = 8192;
@@ -109,15 +110,10 @@ internal sealed class LiveWatch(LiveContext context)
         }
 
         var @namespace = string.IsNullOrEmpty(request.Namespace) || !resource.IsNamespaced ? null : request.Namespace;
-        foreach (var verb in (ReadOnlySpan<string>)["list", "watch"])
-        {
-            var access = new AccessRequest(verb, resource.Group, resource.Plural, null, @namespace, null, "");
-            if (!context.Authorizer.Allows(caller, access))
-            {
-                throw ApiErrors.Forbidden(resource, null, access.DenialFor(caller));
-            }
-        }
-
+        var list = AccessRequest.For("list", resource, @namespace);
+        list = list with { Name = RequestInfo.NameIn(request.FieldSelector) };
+        guard.Require(caller, list);
+        guard.Require(caller, list with { Verb = "watch" });
         return Selection.Parse(resource, @namespace, request.LabelSelector, request.FieldSelector).VisibleTo(caller);
     }
 

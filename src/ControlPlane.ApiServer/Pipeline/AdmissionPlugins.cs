@@ -9,7 +9,10 @@ internal static class AdmissionPlugins
     /// <param name="pipeline">Still under construction, so plug-ins must not call it from their constructors.</param>
     public static ImmutableArray<AdmissionPlugin> For(ApiPipeline pipeline) =>
     [
+        new CreateAuthorization(pipeline.Authorizer),
         new NamespaceLifecycle(),
+        new NodeRestrictionAdmission(),
+        new RbacAdmission(pipeline.Authorizer),
         new KindAdmission(pipeline.Context),
         new LimitRangeAdmission(pipeline.Context.Values),
 

@@ -266,3 +266,32 @@ reason: Started
 {apiVersion: v1, kind: LimitRange, metadata: {name: bounds}, spec: {limits: [{type: Container, max: {cpu: "4"}}]}}
 ---
 {apiVersion: v1, kind: ResourceQuota, metadata: {name: quota}, spec: {hard: {pods: "10"}, scopes: [BestEffort]}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: "a:reader"}
+rules: [{apiGroups: [apps], resources: [deployments], resourceNames: [a], verbs: [get]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: "a:reader"}
+rules:
+- {apiGroups: [apps], resources: [deployments/scale], verbs: [get]}
+- {nonResourceURLs: [/metrics], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: "a:aggregated"}
+aggregationRule: {clusterRoleSelectors: [{matchLabels: {aggregate: a}}]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: "a:reader"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: "a:reader"}
+subjects: [{kind: User, apiGroup: rbac.authorization.k8s.io, name: a}, {kind: ServiceAccount, name: a, namespace: a}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "a:reader"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "a:reader"}
+subjects: [{kind: Group, apiGroup: rbac.authorization.k8s.io, name: a}, {kind: ServiceAccount, name: a, namespace: a}]

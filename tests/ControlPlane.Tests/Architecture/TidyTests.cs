@@ -104,10 +104,10 @@ public sealed partial class TidyTests
     {
         var examples = string.Join('\n', Repository.Files("manifests", ".yaml").Select(Repository.Read));
         string[] made = ["Event", "Binding", "Endpoints", "EndpointSlice", "ControllerRevision",
-            "Node", "SelfSubjectReview", "SelfSubjectAccessReview", "SelfSubjectRulesReview", "ComponentStatus"];
+            "Node", "ComponentStatus"];
         var missing = KindTable.Served.All
             .Where(resource => resource.Verbs.Contains("create") && !made.Contains(resource.Kind.Kind))
-            .Select(resource => resource.Kind.Kind)
+            .Select(resource => resource.Kind.Kind).Where(kind => !kind.EndsWith("Review", StringComparison.Ordinal))
             .Where(kind => !Regex.IsMatch(examples, $@"^\s*kind: {kind}\s*$", RegexOptions.Multiline))
             .Distinct();
         Assert.Empty(missing);

@@ -17,15 +17,15 @@ namespace ControlPlane.Tests.Api.Kinds;
 public sealed class KindTableTests
 {
     private static readonly KindRow Toy =
-        new("rbac.authorization.k8s.io/v1/roles", typeof(ToyKind), new ToyRules());
+        new("v1/componentstatuses", typeof(ToyKind), new ToyRules());
 
     [Fact]
     public void A_new_kind_needs_a_view_its_rules_and_a_row()
     {
         CheckRow(Toy);
         var registry = new ResourceRegistry(KindTable.Rows.Append(Toy).Select(row => row.Resource));
-        Assert.True(registry.TryFindByUserInput("role", out var resource));
-        Assert.Equal("/apis/rbac.authorization.k8s.io/v1/namespaces/a/roles/b", resource.Path("a", "b"));
+        Assert.True(registry.TryFindByUserInput("componentstatus", out var resource));
+        Assert.Equal("/api/v1/componentstatuses/b", resource.Path(null, "b"));
 
         var document = (JsonObject)JsonNode.Parse("""{"metadata":{"name":"toy"},"spec":{"wheels":-1}}""")!;
         Toy.Rules.Default(document);
@@ -59,7 +59,7 @@ public sealed class KindTableTests
 internal sealed record ToyKind : IResource<ToyKind>
 {
     public static ResourceDescriptor Resource { get; } =
-        ResourceFacts.Of("rbac.authorization.k8s.io", "v1", "roles");
+        ResourceFacts.Of("", "v1", "componentstatuses");
 
     public static JsonTypeInfo<ToyKind> TypeInfo { get; } = KindJson.TypeInfo<ToyKind>(new ToyJson());
 
@@ -81,5 +81,5 @@ internal sealed class ToyRules : KindRules
         Checks.NotNegative(document["spec"], "wheels", "spec", errors);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
-        [Cell.Name(document), Cell.Age(document, now)];
+        [Cell.Name(document), "Healthy", "ok", ""];
 }

@@ -53,7 +53,7 @@ public sealed class ResourceRegistryTests
     [Fact]
     public void A_kind_or_subresource_without_a_row_is_not_offered()
     {
-        Assert.False(Registry.TryFind("rbac.authorization.k8s.io", "v1", "roles", out _));
+        Assert.False(Registry.TryFind("", "v1", "componentstatuses", out _));
         Assert.True(Registry.TryFind("", "v1", "serviceaccounts", out var accounts));
         Assert.False(accounts.HasSubresource("token"));
     }

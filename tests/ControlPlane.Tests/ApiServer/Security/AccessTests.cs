@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Tests.ApiServer.Security;
 
 public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixture>
@@ -49,7 +51,7 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
         using var joe = server.Client(ServerFixture.NobodyToken);
         var (code, response) = await ServerFixture.SendAsync(joe, "GET", path);
         Assert.Equal(403, code);
-        Assert.Equal(message, response!["message"]!.ToString());
+        Assert.StartsWith($"{message}; an administrator can grant it with: ", response!.Text("message"));
     }
 
     [Theory]
@@ -79,20 +81,6 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
         request.Headers.TryAddWithoutValidation("Origin", origin ?? server.Address.GetLeftPart(UriPartial.Authority));
         using var response = await server.Admin.SendAsync(request);
         Assert.Equal(code, (int)response.StatusCode);
-    }
-
-    [Theory]
-    [InlineData("Impersonate-User", "/api/v1/secrets")]
-    [InlineData("impersonate-group", "/api/v1/namespaces")]
-    [InlineData("Impersonate-Extra-scope", "/apis")]
-    public async Task A_request_for_another_user_is_rejected_and_not_carried_out_with_ones_own_rights(
-        string header, string path)
-    {
-        using var request = new HttpRequestMessage(HttpMethod.Get, path);
-        request.Headers.TryAddWithoutValidation(header, "nobody");
-        using var response = await server.Admin.SendAsync(request);
-        Assert.Equal(403, (int)response.StatusCode);
-        Assert.Contains("cannot act for another user yet", await response.Content.ReadAsStringAsync());
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Tests.ApiServer.Authorization;
 
 namespace ControlPlane.Tests.ApiServer.Security;
 
@@ -98,6 +99,51 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
             (await ServerFixture.SendAsync(
                 agent, "POST", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases",
                 $$$"""{"metadata":{"name":"{{{name}}}"}}""")).Code);
+    }
+
+    [Theory]
+    [InlineData("sim-00001", "metadata: {labels: {topology.kubernetes.io/zone: a}}", 200)]
+    [InlineData("sim-00002", "metadata: {labels: {node-restriction.kubernetes.io/other: a}}", 403)]
+    [InlineData("sim-00003", "metadata: {labels: {node-restriction.kubernetes.io/pool: null}}", 403)]
+    [InlineData("sim-00004", "metadata: {labels: {a.node-restriction.kubernetes.io/pool: a}}", 403)]
+    [InlineData("sim-00005", "spec: {taints: null}", 403)]
+    [InlineData("sim-00006", "metadata: {ownerReferences: [{apiVersion: v1, kind: Pod, name: a, uid: a}]}", 403)]
+    public async Task An_agent_cannot_change_which_pods_its_node_attracts(string node, string patch, int code)
+    {
+        Assert.Equal(201, await server.Admin.CodeAsync("POST", "/api/v1/nodes",
+            $"metadata: {{name: {node}, labels: {{node-restriction.kubernetes.io/pool: a}}}},"
+                + " spec: {taints: [{key: a, effect: NoSchedule}]}"));
+        using var agent = server.Client(ServerFixture.SimulatedToken);
+        Assert.Equal(code, await agent.CodeAsync("PATCH", $"/api/v1/nodes/{node}", patch));
+        // The status subresource ignores the spec.
+        Assert.Equal(
+            patch.StartsWith("spec") ? 200 : code,
+            await agent.CodeAsync("PATCH", $"/api/v1/nodes/{node}/status", patch));
+        Assert.NotNull((await server.SendAsync("GET", $"/api/v1/nodes/{node}")).Response!["spec"]!["taints"]);
+    }
+
+    [Theory]
+    [InlineData("{node-role.kubernetes.io/worker: ''}", "{taints: [{key: a, effect: NoSchedule}]}", 201)]
+    [InlineData("{node-restriction.kubernetes.io/pool: a}", "{}", 403)]
+    [InlineData("{}", "{podCIDR: 10.244.200.0/24}", 403)]
+    public async Task An_agent_registers_without_restricted_labels_or_a_pod_range(string labels, string spec, int code)
+    {
+        using var agent = server.Client(ServerFixture.SimulatedToken);
+        Assert.Equal(code, await agent.CodeAsync(
+            "POST", "/api/v1/nodes?dryRun=All", $"metadata: {{name: sim-00100, labels: {labels}}}, spec: {spec}"));
+    }
+
+    [Fact]
+    public async Task An_agent_cannot_add_its_pod_to_a_service_through_the_status()
+    {
+        var space = await server.NewNamespaceAsync();
+        await CreatePodAsync(space, "mine", "n1");
+        using var agent = server.Client(ServerFixture.NodeToken);
+        const string Labels = "metadata: {labels: {app: db}}";
+        Assert.Equal(403, await agent.CodeAsync("PATCH", $"/api/v1/namespaces/{space}/pods/mine/status", Labels));
+        var (_, reply) = await ServerFixture.SendAsync(agent, "POST", "/controlplane/v1/pod-reports",
+            $"[{RbacSetup.Json($"namespace: {space}, name: mine, patch: {{{Labels}}}")}]");
+        Assert.Equal("""{"stored":[false]}""", reply!.ToJsonString());
     }
 
     private async Task CreatePodAsync(string space, string name, string node, string container = "")

@@ -1,0 +1,63 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Authorization;
+
+/// <summary>Builds the error for a denied request: Kubernetes' message, then the commands that grant it.</summary>
+public static partial class Denials
+{
+    /// <exception cref="ApiException">403 if the request is denied, or 401 if the caller is also anonymous.</exception>
+    public static void Require(this IAuthorizer authorizer, Caller caller, in AccessRequest request)
+    {
+        if (!authorizer.Allows(caller, request)) throw Of(caller, request);
+    }
+
+    internal static ApiException Of(Caller caller, in AccessRequest request)
+    {
+        if (caller.IsAnonymous) return ApiErrors.Unauthorized();
+        var who = $"User \"{caller.Name}\" cannot {request.Verb}";
+        var remedy = RemedyFor(caller, request);
+        if (!request.IsResource) return ApiErrors.ForbiddenPath($"{who} path \"{request.Path}\"{remedy}");
+        var subject = request.Name is null ? QualifiedName(request) : $"{QualifiedName(request)} \"{request.Name}\"";
+        var scope = request.Namespace is null ? "at the cluster scope" : $"in the namespace \"{request.Namespace}\"";
+        return new(new(
+            403, "Forbidden",
+            $"{subject} is forbidden: {who} resource \"{request.ResourcePath}\" in API group \"{request.Group}\""
+                + $" {scope}{remedy}",
+            new(request.Name, request.Group, request.Resource, null, [])));
+    }
+
+    private static string RemedyFor(Caller caller, in AccessRequest request)
+    {
+        if (!request.IsResource && ServerRoutes.Find(request) is { } route) return $"; it is for {route.Audience}";
+        // Nobody should widen an agent's permissions, and kubectl rejects the other two verbs.
+        if (caller.IsIn(Caller.Nodes) || request.Verb is "" or "use") return "";
+
+        var kind = request.Namespace is null ? "clusterrole" : "role";
+        var scope = request.Namespace is null ? "" : $" -n {Quote(request.Namespace)}";
+        var target = request.IsResource ? $"{request.ResourcePath}-{request.Name}" : request.Path;
+        var name = NotInName().Replace($"{caller.Name}-{request.Verb}-{target}", "-").Trim('-');
+        var what = !request.IsResource ? $"--non-resource-url={Quote(request.Path)}"
+            : $"--resource={Quote(QualifiedName(request) + (request.Subresource is { } part ? $"/{part}" : ""))}"
+                + (request.Name is null ? "" : $" --resource-name={Quote(request.Name)}");
+        var subject = ServiceAccountUser.Parse(caller.Name) is var (@namespace, account)
+            ? $"--serviceaccount={@namespace}:{account}"
+            : $"--user={Quote(caller.Name)}";
+        return $"; an administrator can grant it with: kubectl create {kind} {name}{scope} --verb={Quote(request.Verb)}"
+            + $" {what} && kubectl create {kind}binding {name}{scope} --{kind}={name} {subject}";
+    }
+
+    private static string QualifiedName(in AccessRequest request) =>
+        request.Group.Length == 0 ? request.Resource : $"{request.Resource}.{request.Group}";
+
+    // The denied user chooses these strings, and an administrator pastes them into a shell.
+    private static string Quote(string value) =>
+        ShellWord().IsMatch(value) ? value : $"'{value.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+
+    [GeneratedRegex("[^A-Za-z0-9.]+")]
+    private static partial Regex NotInName();
+
+    [GeneratedRegex(@"\A[A-Za-z0-9_.:/@-]+\z")]
+    private static partial Regex ShellWord();
+}

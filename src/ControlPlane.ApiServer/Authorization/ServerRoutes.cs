@@ -1,0 +1,49 @@
+using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Authorization;
+
+/// <summary>
+/// The access policy of the routes that Kubernetes does not have. Roles do not apply to them: charts grant <c>get</c>
+/// on <c>nonResourceURLs: ["*"]</c> freely, and that must not include a snapshot of all Secrets.
+/// </summary>
+internal static class ServerRoutes
+{
+    public const string Root = "/controlplane/v1/";
+    public const string DashboardLinks = Root + "dashboard-links";
+
+    private static readonly Policy Administrators = new($"administrators (the group {Caller.Masters})", _ => false);
+    private static readonly Policy Agents = new("agents", caller => caller.IsIn(Caller.Nodes));
+
+    private static readonly Policy Joining =
+        new("agents and holders of a join token", caller => caller.IsIn(Caller.Joining) || caller.IsIn(Caller.Nodes));
+
+    // Each stream of the hub is authorized separately.
+    private static readonly Policy Authenticated =
+        new("authenticated users", caller => caller.IsIn(Caller.Authenticated));
+
+    // The dashboard does not apply NodeRestriction, and a session would outlive a join token.
+    private static readonly Policy Users = new(
+        "users, not for agents or join tokens", caller => Authenticated.Admits(caller) && !Joining.Admits(caller));
+
+    /// <summary>Returns the policy of a non-resource request, or null if roles decide.</summary>
+    public static Policy? Find(in AccessRequest request)
+    {
+        if (request.Path.StartsWith("/hubs/", StringComparison.Ordinal)) return Authenticated;
+        // ASP.NET Core compares paths case-insensitively.
+        if (!request.Path.StartsWith("/controlplane/", StringComparison.OrdinalIgnoreCase)) return null;
+        return request.Path switch
+        {
+            INodeAuthority.JoinPath => Joining,
+            AgentStream.Path or PodSession.Path => Agents,
+            DashboardLinks => Users,
+            // Only names and addresses, which monitoring needs.
+            Root + "members" when request.Verb == "get" => null,
+            _ => Administrators,
+        };
+    }
+
+    /// <param name="Audience">Describes who may use the route.</param>
+    /// <param name="Admits">Not called for administrators, who may use every route.</param>
+    public sealed record Policy(string Audience, Func<Caller, bool> Admits);
+}

@@ -1,0 +1,41 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Http;
+using Microsoft.AspNetCore.Http;
+
+namespace ControlPlane.ApiServer.Filters;
+
+/// <summary>The impersonation and authorization stages of a request.</summary>
+internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider time)
+{
+    /// <summary>Returns a guard that aborts a stream when it loses a permission, or null for other requests.</summary>
+    public AccessGuard? GuardFor(HttpContext http, RequestInfo info) =>
+        info.IsLongRunning ? new(authorizer, time, http.Abort) : null;
+
+    /// <summary>Returns the user that the request runs as.</summary>
+    /// <exception cref="ApiException">400 for invalid headers; 403 if the caller may not impersonate.</exception>
+    public Caller Impersonate(HttpContext http, RequestInfo info, Caller caller, AccessGuard? guard)
+    {
+        if (Impersonation.Extract(http.Request.Headers) is not { } wanted) return caller;
+        foreach (var permission in wanted.Permissions) Require(caller, permission, guard);
+        if (info.Path == ServerRoutes.DashboardLinks && !caller.IsIn(Caller.Masters))
+        {
+            throw ApiErrors.ForbiddenPath("only administrators may get a dashboard link for another user, because the"
+                + " session would outlive the permission to impersonate; send the request without --as");
+        }
+
+        return wanted.ApplyTo(caller);
+    }
+
+    /// <exception cref="ApiException">403 if the request is denied, or 401 if the caller is also anonymous.</exception>
+    public void Authorize(RequestInfo info, Caller caller, AccessGuard? guard) =>
+        Require(caller, info.Path == PodReports.Path ? ReportEndpoint.Access : info.Access, guard);
+
+    private void Require(Caller caller, in AccessRequest request, AccessGuard? guard)
+    {
+        if (guard is null) authorizer.Require(caller, request);
+        else guard.Require(caller, request);
+    }
+}
