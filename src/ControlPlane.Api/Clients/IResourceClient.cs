@@ -49,6 +49,9 @@ public interface IResourceClient
     Task<ResourceObject> UpdateAsync(ResourceKey key, string? subresource, ReadOnlyMemory<byte> json, WriteQuery query,
         CancellationToken cancellationToken);
 
+    /// <summary>
+    /// Patches the object. <see cref="PatchKind.Apply"/> requires <see cref="WriteQuery.FieldManager"/>.
+    /// </summary>
     Task<ResourceObject> PatchAsync(ResourceKey key, string? subresource, PatchKind kind, ReadOnlyMemory<byte> patch,
         WriteQuery query, CancellationToken cancellationToken);
 
@@ -114,6 +117,11 @@ public sealed record WriteQuery(string? FieldManager = null, bool DryRun = false
 {
     /// <summary>Whether unknown fields are rejected instead of dropped. The HTTP client is always strict.</summary>
     public bool IsStrict { get; init; }
+
+    /// <summary>
+    /// Whether a <see cref="PatchKind.Apply"/> patch takes conflicting fields from other managers instead of failing.
+    /// </summary>
+    public bool Force { get; init; }
 
     public static readonly WriteQuery Default = new();
 }

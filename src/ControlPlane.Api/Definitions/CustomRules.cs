@@ -36,6 +36,8 @@ internal sealed class CustomRules : KindRules
 
     public override ImmutableArray<string> SelectableFields { get; }
 
+    internal override ImmutableArray<string> MetadataFixedOnStatus => AllMetadata;
+
     public override void Default(JsonObject document)
     {
         if (StructuralDefaults.TryFill(document, _schema.Structure)) return;

@@ -68,6 +68,9 @@ internal sealed class StructuralSchema
 
     public ImmutableArray<string> ListMapKeys { get; private init; } = [];
 
+    /// <summary>Whether <c>x-kubernetes-map-type</c> is <c>atomic</c>.</summary>
+    public bool IsAtomic { get; private init; }
+
     public ImmutableArray<StructuralSchema> AllOf { get; private init; } = [];
 
     public ImmutableArray<StructuralSchema> AnyOf { get; private init; } = [];
@@ -125,6 +128,7 @@ internal sealed class StructuralSchema
             EnumerationSize = schema.At("enum")?.ToJsonString().Length ?? 0,
             ListType = schema.Text("x-kubernetes-list-type"),
             ListMapKeys = [.. schema.Texts("x-kubernetes-list-map-keys")],
+            IsAtomic = schema.Text("x-kubernetes-map-type") == "atomic",
             AllOf = [.. schema.Items("allOf").Select(Of)],
             AnyOf = [.. schema.Items("anyOf").Select(Of)],
             OneOf = [.. schema.Items("oneOf").Select(Of)],

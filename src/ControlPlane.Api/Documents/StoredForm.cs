@@ -45,7 +45,7 @@ public static class StoredForm
         Write(writer, "apiVersion", document["apiVersion"]);
         Write(writer, "kind", document["kind"]);
         writer.WriteStartObject("metadata");
-        if (document["metadata"] is JsonObject metadata) WriteAllBut(writer, metadata, "resourceVersion");
+        if (document["metadata"] is JsonObject metadata) WriteMetadata(writer, metadata);
         writer.WriteEndObject();
         foreach (var (name, value) in document)
         {
@@ -112,12 +112,15 @@ public static class StoredForm
         return (buffer, new Utf8JsonWriter(buffer, WriterOptions));
     }
 
-    private static void WriteAllBut(Utf8JsonWriter writer, JsonObject values, string except)
+    // managedFields is large and rarely read. It goes last, so that searches of the bytes find other members first.
+    private static void WriteMetadata(Utf8JsonWriter writer, JsonObject metadata)
     {
-        foreach (var (name, value) in values)
+        foreach (var (name, value) in metadata)
         {
-            if (name != except) Write(writer, name, value);
+            if (name is not ("resourceVersion" or "managedFields")) Write(writer, name, value);
         }
+
+        if (metadata["managedFields"] is { } entries) Write(writer, "managedFields", entries);
     }
 
     private static void Write(Utf8JsonWriter writer, string name, JsonNode? value)

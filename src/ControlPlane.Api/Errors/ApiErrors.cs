@@ -76,6 +76,11 @@ public static class ApiErrors
     /// <summary>409: the state of the servers, or of a joining host, does not allow the operation now.</summary>
     public static ApiException NotNow(string message) => new(new(409, "Conflict", message));
 
+    /// <summary>409: a server-side apply would change fields that other managers own.</summary>
+    /// <param name="conflicts">One cause per manager and field.</param>
+    public static ApiException ApplyConflict(string message, IEnumerable<FieldError> conflicts) =>
+        new(new(409, "Conflict", message, NoDetails with { Causes = [.. conflicts] }));
+
     /// <summary>409: the object was modified concurrently.</summary>
     public static ApiException StaleConflict(ResourceDescriptor resource, string name) =>
         Conflict(resource, name,

@@ -40,7 +40,7 @@ internal static class OpenApiOperations
     public const string Meta = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 
     private static readonly ImmutableArray<string> CustomPatches =
-        ["application/json-patch+json", "application/merge-patch+json"];
+        ["application/apply-patch+yaml", "application/json-patch+json", "application/merge-patch+json"];
 
     private static readonly ImmutableArray<string> Patches =
         CustomPatches.Add("application/strategic-merge-patch+json");

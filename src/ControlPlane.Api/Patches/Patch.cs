@@ -15,9 +15,15 @@ public enum PatchKind
 
     /// <summary><c>application/strategic-merge-patch+json</c>.</summary>
     StrategicMerge,
+
+    /// <summary>
+    /// Server-side apply, <c>application/apply-patch+yaml</c>. The patch holds all fields that the field manager wants
+    /// to own. It creates the object if it does not exist.
+    /// </summary>
+    Apply,
 }
 
-/// <summary>Applies a patch of any supported type.</summary>
+/// <summary>Applies a patch of any type except <see cref="PatchKind.Apply"/>, which needs a manager.</summary>
 public static class Patch
 {
     /// <summary>
@@ -36,10 +42,11 @@ public static class Patch
             PatchKind.Merge => MergePatch.Apply(document, patch as JsonObject
                 ?? throw ApiErrors.BadRequest(
                     "error decoding patch: a merge patch is an object, such as {\"spec\":{\"suspend\":true}}")),
+            PatchKind.Apply => throw new ArgumentOutOfRangeException(nameof(kind), kind, "use FieldManager.Apply"),
             _ when resource.Custom is not null => throw ApiErrors.UnsupportedMediaType(
                 "the body of the request was in an unknown format - accepted media types include:"
-                    + " application/json-patch+json, application/merge-patch+json; a strategic merge patch needs merge"
-                    + " keys, which custom kinds do not have"),
+                    + " application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml; a"
+                    + " strategic merge patch needs merge keys, which custom kinds do not have"),
             _ => StrategicMergePatch.Apply(document, patch as JsonObject
                 ?? throw ApiErrors.BadRequest("error decoding patch: a strategic merge patch is an object, such as"
                     + " {\"spec\":{\"suspend\":true}}"), SchemaCatalog.BuiltIn.Of(resource)),

@@ -103,6 +103,7 @@ internal sealed class SchemaCompiler(SchemaCatalog catalog)
             ListType = schema.TextOrNull("x-kubernetes-list-type") ?? "",
             ListMapKeys = schema.TryGetProperty("x-kubernetes-list-map-keys", out var keys)
                 ? [.. keys.EnumerateArray().Select(key => key.GetString()!)] : [],
+            MapType = schema.TextOrNull("x-kubernetes-map-type") ?? "",
             PatchMergeKey = schema.TextOrNull("x-kubernetes-patch-merge-key"),
             IsPatchMerged = strategies.Contains("merge"),
             RetainsKeys = strategies.Contains("retainKeys"),

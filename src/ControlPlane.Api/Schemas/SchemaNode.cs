@@ -114,6 +114,9 @@ internal sealed class SchemaField
 
     public ImmutableArray<string> ListMapKeys { get; init; } = [];
 
+    /// <summary><c>atomic</c> or <c>granular</c> if the field overrides its type's map type; otherwise "".</summary>
+    public string MapType { get; init; } = "";
+
     /// <summary>The key by which strategic merge patches match elements, or null.</summary>
     public string? PatchMergeKey { get; init; }
 

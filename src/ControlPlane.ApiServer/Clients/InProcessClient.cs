@@ -167,6 +167,7 @@ public sealed class InProcessClient : IResourceClient
             query.FieldManager)
         {
             OwnerVersion = query.OwnerVersion,
+            Force = query.Force,
         };
 
     // Map store exceptions to API errors, so that this client fails like the HTTP client.

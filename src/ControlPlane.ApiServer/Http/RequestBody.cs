@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Patches;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Formats;
@@ -60,8 +61,10 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
 
     /// <summary>Reads the body as a patch of any type.</summary>
     /// <exception cref="ApiException">400 if it is malformed, 413 if it is too large.</exception>
-    public Task<Body<JsonNode>> ReadPatchAsync(HttpRequest request, CancellationToken cancellationToken) =>
-        ReadAsync(request, (bytes, _) => DocumentReader.ParsePatch(bytes.Span), cancellationToken);
+    public Task<Body<JsonNode>> ReadPatchAsync(
+        HttpRequest request, PatchKind kind, CancellationToken cancellationToken) => kind == PatchKind.Apply
+        ? ReadAsync<JsonNode>(request, DecodeConfiguration, cancellationToken)
+        : ReadAsync(request, (bytes, _) => DocumentReader.ParsePatch(bytes.Span), cancellationToken);
 
     /// <summary>Reads the body as a read-only batch of patches. The caller must also dispose the content.</summary>
     /// <exception cref="ApiException">400 if it is malformed, 413 if it is too large.</exception>
@@ -157,6 +160,23 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         return IsYaml(media) && yaml is not null
             ? DecodeYaml(bytes, kind)
             : DocumentReader.Parse(bytes.Span, duplicates, kind);
+    }
+
+    // An apply patch is YAML, but most clients send JSON, which is faster to parse.
+    private JsonObject DecodeConfiguration(ReadOnlyMemory<byte> bytes, List<string> duplicates)
+    {
+        var start = bytes.Span.TrimStart(" \r\n\t"u8);
+        if (yaml is not null && !start.StartsWith("{"u8)) return DecodeYaml(bytes, "apply patch");
+        try
+        {
+            return DocumentReader.Parse(bytes.Span, duplicates, "apply patch");
+        }
+        catch (ApiException malformed) when (yaml is not null && malformed.Status.Code == 400)
+        {
+            // YAML in flow style also starts with a brace.
+            duplicates.Clear();
+            return DecodeYaml(bytes, "apply patch");
+        }
     }
 
     private JsonObject DecodeYaml(ReadOnlyMemory<byte> bytes, string kind)

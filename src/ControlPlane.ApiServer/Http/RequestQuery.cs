@@ -3,6 +3,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.FieldManagement;
+using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
@@ -177,11 +179,32 @@ internal static class RequestQuery
         }
 
         var manager = request.Text("fieldManager");
+        if (!FieldManager.IsValidName(manager))
+        {
+            var errors = new FieldErrors();
+            errors.Invalid("fieldManager", Fields.Show(Excerpt.Of(manager, FieldManager.NameSizeBytesMax)),
+                $"must be at most {FieldManager.NameSizeBytesMax} bytes of printable characters");
+            ThrowIfAny(errors, optionsKind);
+        }
+
         return new WriteRequest(caller, validation.Value, dryRun, [], manager.Length == 0 ? null : manager)
         {
             DuplicateKeys = duplicateKeys,
             OwnerVersion = request.Number("ownerVersion"),
+            UserAgent = request.Headers.UserAgent.ToString(),
         };
+    }
+
+    /// <summary>Parses the options of a patch.</summary>
+    public static WriteRequest PatchRequest(
+        this HttpRequest request, Caller caller, PatchKind kind, IReadOnlyList<string> duplicateKeys)
+    {
+        var options = request.WriteRequest(caller, "PatchOptions", duplicateKeys);
+        if (!request.Flag("force")) return options;
+        var errors = new FieldErrors();
+        if (kind != PatchKind.Apply) errors.Forbidden("force", "may not be specified for non-apply patch");
+        ThrowIfAny(errors, "PatchOptions");
+        return options with { Force = true };
     }
 
     /// <summary>Parses <c>DeleteOptions</c> from the body, falling back to the query.</summary>

@@ -209,12 +209,11 @@ internal sealed class ResourceEndpoint(
         "application/json-patch+json" => PatchKind.Json,
         "application/merge-patch+json" => PatchKind.Merge,
         "application/strategic-merge-patch+json" => PatchKind.StrategicMerge,
-        var other when other.StartsWith("application/apply-patch", StringComparison.Ordinal) =>
-            throw ApiErrors.UnsupportedMediaType(
-                "server-side apply is not served by this version; use kubectl apply without --server-side"),
+        "application/apply-patch+yaml" => PatchKind.Apply,
         _ => throw ApiErrors.UnsupportedMediaType(
             "the body of the request was in an unknown format - accepted media types include:"
-                + " application/json-patch+json, application/merge-patch+json, application/strategic-merge-patch+json"),
+                + " application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml,"
+                + " application/strategic-merge-patch+json"),
     };
 
     private async Task PatchAsync(
@@ -222,12 +221,20 @@ internal sealed class ResourceEndpoint(
     {
         var form = FormatOf(http.Request, target.Resource, isList: false);
         var kind = PatchKindOf(http.Request);
-        var request = http.Request.WriteRequest(caller, "PatchOptions", []);
-        using var patch = await bodies.ReadPatchAsync(http.Request, cancellationToken);
-        var patched = await WriteAsync(
-            http, request, patch,
-            () => pipeline.PatchAsync(target.Key, target.Subresource, kind, patch.Content, request, cancellationToken));
-        await responses.WriteAsync(http, 200, patched, form);
+        using var patch = await bodies.ReadPatchAsync(http.Request, kind, cancellationToken);
+        var request = http.Request.PatchRequest(caller, kind, patch.Duplicates);
+        var isCreated = false;
+        var patched = await WriteAsync(http, request, patch, () => kind == PatchKind.Apply
+            ? ApplyAsync()
+            : pipeline.PatchAsync(target.Key, target.Subresource, kind, patch.Content, request, cancellationToken));
+        await responses.WriteAsync(http, isCreated ? 201 : 200, patched, form);
+
+        async Task<ResourceObject> ApplyAsync()
+        {
+            (var applied, isCreated) = await pipeline.ApplyAsync(
+                target.Key, target.Subresource, patch.Content, request, cancellationToken);
+            return applied;
+        }
     }
 
     // Releases the body as soon as the write completes, and adds the warnings to the response.

@@ -47,30 +47,35 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, Re
         DocumentReader.RequireKind(sent.Content, Kind);
         return await ChangeAsync(
             http.Request.WriteRequest(caller, "UpdateOptions", sent.Duplicates), target, _ => sent.Content,
-            cancellationToken);
+            isApply: false, cancellationToken);
     }
 
     private async Task<ResourceObject> PatchAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
         // A Scale has no lists, so a strategic merge is the same as a JSON merge.
-        var kind = ResourceEndpoint.PatchKindOf(http.Request) == PatchKind.Json ? PatchKind.Json : PatchKind.Merge;
-        using var patch = await bodies.ReadPatchAsync(http.Request, cancellationToken);
+        var kind = ResourceEndpoint.PatchKindOf(http.Request);
+        if (kind == PatchKind.StrategicMerge) kind = PatchKind.Merge;
+        using var patch = await bodies.ReadPatchAsync(http.Request, kind, cancellationToken);
+        var request = http.Request.PatchRequest(caller, kind, []);
+        var configuration = kind == PatchKind.Apply ? ServerSideApply.ConfigurationOf(patch.Content, request) : null;
         return await ChangeAsync(
-            http.Request.WriteRequest(caller, "PatchOptions", []), target,
-            scale => Patch.Apply(kind, scale, patch.Content, target.Resource), cancellationToken);
+            request, target, scale => configuration ?? Patch.Apply(kind, scale, patch.Content, target.Resource),
+            isApply: configuration is not null, cancellationToken);
     }
 
     private Task<ResourceObject> ChangeAsync(
         WriteRequest request,
         RequestTarget target,
         Func<JsonObject, JsonObject> change,
+        bool isApply,
         CancellationToken cancellationToken) =>
-        pipeline.ChangeAsync(target.Key, null, request, existing =>
+        pipeline.ChangeAsync(target.Key, null, request with { Tracking = TrackingMode.Recorded }, existing =>
         {
             var paths = PathsOf(target.Resource);
-            var wanted = change(ScaleOf(existing, paths));
-            var updated = (JsonObject)existing.DeepClone();
+            var (scale, updated) = (ScaleOf(existing, paths), (JsonObject)existing.DeepClone());
+            var wanted = request.ManagerOf(target.Resource, "scale", pipeline.Context.Now)
+                .Scale(updated, paths.SpecReplicas.AsSpan(), scale, change(scale), isApply ? request.Force : null);
             var parent = updated;
             foreach (var name in paths.SpecReplicas[..^1]) parent = parent.ObjectOrNew(name);
             parent[paths.SpecReplicas[^1]] = ReplicasOf(wanted, target.Key.Name);

@@ -83,6 +83,12 @@ internal sealed class ApiPipeline : IAsyncDisposable
         CancellationToken cancellationToken) =>
         CreateAsync(new Creation(Admission, resource, @namespace, null, document, request), cancellationToken);
 
+    /// <summary>Creates the object that a request's path names.</summary>
+    public Task<ResourceObject> CreateAsync(
+        ResourceKey key, Func<JsonObject> document, WriteRequest request, CancellationToken cancellationToken) =>
+        CreateAsync(
+            new Creation(Admission, key.Resource, key.Namespace, key.Name, document, request), cancellationToken);
+
     /// <summary>Replaces an object or a subresource.</summary>
     /// <param name="document">Returns a mutable copy of the request body, as for a create.</param>
     /// <param name="onCreate">Called if the object does not exist and its kind allows create on update.</param>
@@ -104,20 +110,20 @@ internal sealed class ApiPipeline : IAsyncDisposable
             // With a resourceVersion, the caller expects an existing object.
             if (document().Metadata().Text("resourceVersion").Length > 0) throw;
             onCreate?.Invoke();
-            return await CreateAsync(
-                new Creation(Admission, key.Resource, key.Namespace, key.Name, document, request), cancellationToken);
+            return await CreateAsync(key, document, request, cancellationToken);
         }
     }
 
     /// <summary>Patches an object or a subresource.</summary>
-    public Task<ResourceObject> PatchAsync(
+    public async Task<ResourceObject> PatchAsync(
         ResourceKey key,
         string? subresource,
         PatchKind kind,
         JsonNode patch,
         WriteRequest request,
-        CancellationToken cancellationToken) =>
-        UpdateAsync(Update.Of(Admission, key, subresource, kind, patch, request), cancellationToken);
+        CancellationToken cancellationToken) => kind == PatchKind.Apply
+        ? (await this.ApplyAsync(key, subresource, patch, request, cancellationToken)).Object
+        : await UpdateAsync(Update.Of(Admission, key, subresource, kind, patch, request), cancellationToken);
 
     /// <summary>Updates an object with a function of its current state.</summary>
     /// <param name="change">
@@ -214,8 +220,8 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     public ValueTask DisposeAsync() => Feeds.DisposeAsync();
 
-    // Resolves the current descriptor of a custom resource, since the caller's may be stale.
-    private ResourceDescriptor Current(ResourceDescriptor resource) =>
+    /// <summary>Resolves the current descriptor of a custom resource, since the caller's may be stale.</summary>
+    public ResourceDescriptor Current(ResourceDescriptor resource) =>
         resource.Custom is null ? resource : Context.Kinds.Find(resource, Context.Store.Latest).Resource;
 
     private Selection Current(Selection selection) =>

@@ -24,7 +24,7 @@ internal sealed class PodReport(AdmissionChain admission, ResourceKey pod, JsonE
     // The general path.
     private Update Update => field ??= Update.Of(Admission, pod, "status", PatchKind.StrategicMerge,
         DocumentReader.ParsePatch(JsonMarshal.GetRawUtf8Value(patch)),
-        new(caller, FieldValidation.Strict, DryRun: false, Warnings));
+        new(caller, FieldValidation.Strict, DryRun: false, Warnings) { Tracking = TrackingMode.Unchanged });
 
     protected override bool TryFastPath(StoreView view, out Transaction? transaction)
     {

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
@@ -105,9 +106,9 @@ internal sealed class Update(
         if (request.IsRemoval) return Transaction.DeleteIf(record.Key, record.Modified);
         // A no-op write creates no revision and no event.
         if (stored.AsSpan().SequenceEqual(record.Value.Span)) return null;
-        if (JsonNode.DeepEquals(document["status"], existing["status"]) && JsonNode.DeepEquals(document, existing))
+        if (FieldManager.AreEquivalent(document, existing))
         {
-            // Only field order or empty values differ, so respond with the stored object.
+            // Only field order, empty values or managers' times differ, so respond with the stored object.
             _result = WriteSteps.ToObject(StoredObjects.ToDocument(record), record.Value.ToArray(), key.Resource);
             return null;
         }

@@ -14,4 +14,12 @@ public sealed record WriteRequest(
 
     /// <summary>The resourceVersion that a new object's controlling owner must still have, or null for any.</summary>
     public long? OwnerVersion { get; init; }
+
+    /// <summary>Whether an apply takes conflicting fields from other managers.</summary>
+    public bool Force { get; init; }
+
+    /// <summary>The User-Agent, which names the field manager by default. Null for an in-process client.</summary>
+    public string? UserAgent { get; init; }
+
+    internal TrackingMode Tracking { get; init; }
 }

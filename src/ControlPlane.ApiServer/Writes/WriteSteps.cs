@@ -29,13 +29,15 @@ internal static class WriteSteps
     // With 27^5 suffixes, a few attempts are enough to find a free name.
     private const int GeneratedNamesMax = 8;
 
-    /// <summary>Prunes and defaults a new document, and generates its name.</summary>
+    /// <summary>Prunes and defaults a new document, generates its name and records its field manager.</summary>
     public static void Build(PipelineContext context, Draft draft)
     {
         DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
         RequireMatchingName(draft);
+        FieldTracking.RemoveCopied(draft);
         Clean(draft);
         Default(context, draft);
+        FieldTracking.Record(draft, context.Now);
     }
 
     /// <summary>Prunes and defaults a document that an external service has changed.</summary>
@@ -77,6 +79,7 @@ internal static class WriteSteps
     {
         var bytes = VersionConversion.Encode(document, resource);
         if (bytes.Length <= StoredSizeMax) return bytes;
+        if (FieldTracking.TryDiscard(document)) return Encode(document, resource);
         throw ApiErrors.TooLarge($"{resource.Kind.Kind} \"{document.Metadata().Text("name")}\" is too large:"
             + $" {bytes.Length} bytes as stored, the limit is {StoredSizeMax}; split it up, or keep bulk"
                 + " data elsewhere");
@@ -187,7 +190,7 @@ internal static class WriteSteps
         metadata["creationTimestamp"] = Timestamps.Format(context.Now);
         // Only the server may set these.
         foreach (var name in (ReadOnlySpan<string>)
-            ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "managedFields", "generation"])
+            ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "generation"])
         {
             metadata.Remove(name);
         }
@@ -233,6 +236,5 @@ internal static class WriteSteps
         if (existing["generation"] is { } generation) updated["generation"] = generation.DeepClone();
         else updated.Remove("generation");
         updated.Remove("selfLink");
-        updated.Remove("managedFields");
     }
 }

@@ -108,6 +108,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
             PatchKind.Json => "application/json-patch+json",
             PatchKind.Merge => "application/merge-patch+json",
             PatchKind.StrategicMerge => "application/strategic-merge-patch+json",
+            PatchKind.Apply => "application/apply-patch+yaml",
             _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "unsupported patch type"),
         };
         return ObjectBytes.Parse(key.Resource, await connection.FetchAsync(
@@ -228,7 +229,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
     private static string WriteParameters(WriteQuery query) =>
         QueryString.Of(
             ("fieldManager", query.FieldManager), ("dryRun", query.DryRun ? "All" : null),
-            ("fieldValidation", "Strict"),
+            ("fieldValidation", "Strict"), ("force", query.Force ? "true" : null),
             ("ownerVersion", query.OwnerVersion?.ToString(CultureInfo.InvariantCulture)));
 
     private static bool IsStatus(byte[] response)

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
@@ -12,16 +13,21 @@ namespace ControlPlane.Commands;
 
 /// <summary>The result of applying one object.</summary>
 /// <param name="Object">The object as now stored.</param>
-/// <param name="Outcome"><c>created</c>, <c>configured</c> or <c>unchanged</c>.</param>
+/// <param name="Outcome"><c>created</c>, <c>configured</c>, <c>unchanged</c> or <c>serverside-applied</c>.</param>
 internal sealed record Applied(ResourceObject Object, string Outcome)
 {
     /// <summary>Formats the result as <c>job.batch/pi created</c>.</summary>
     public override string ToString() => $"{ObjectLabel.Of(Object)} {Outcome}";
 }
 
+/// <summary>How to apply manifests.</summary>
+/// <param name="ForceConflicts">Whether a server-side apply takes fields from other managers.</param>
+/// <param name="FieldManager">Null for the name that kubectl uses, so that the two tools share field ownership.</param>
+internal sealed record ApplyMode(bool IsServerSide = false, bool ForceConflicts = false, string? FieldManager = null);
+
 /// <summary>
-/// Implements client-side apply: creates missing objects and patches existing ones with a three-way merge against the
-/// last applied configuration.
+/// Applies manifests. By default it implements client-side apply: it creates missing objects and patches existing ones
+/// with a three-way merge against the last applied configuration.
 /// </summary>
 internal sealed partial class Applier(
     IResourceClient client, ResourceDiscovery discovery, string @namespace, bool isDryRun = false)
@@ -29,9 +35,6 @@ internal sealed partial class Applier(
     // A status update can race with any one attempt. Five conflicts in a row mean that another client is writing the
     // object.
     private const int ConflictsMax = 5;
-
-    // The same field manager as kubectl, so that the two tools share field ownership.
-    private static readonly WriteQuery Write = new("kubectl-client-side-apply");
 
     // Server-populated fields in exported manifests. They describe the source object, possibly in another cluster.
     private static readonly ImmutableArray<string> ServerFields =
@@ -42,6 +45,11 @@ internal sealed partial class Applier(
     /// rejected.
     /// </summary>
     public bool IsNamespaceFixed { get; init; }
+
+    public ApplyMode Mode { get; init; } = new();
+
+    private WriteQuery Write =>
+        new(Mode.FieldManager ?? (Mode.IsServerSide ? "kubectl" : "kubectl-client-side-apply"), isDryRun);
 
     /// <exception cref="ApiException">
     /// The server rejected the object. The message includes the file and line.
@@ -59,11 +67,12 @@ internal sealed partial class Applier(
         }
 
         if (target is not null) ((JsonObject)body["metadata"]!)["namespace"] = target;
-        var annotated = WithoutServerFields(LastApplied.Annotate(body))!;
         var key = new ResourceKey(resource, target, manifest.Name);
         try
         {
-            return await ApplyAsync(key, annotated, cancellationToken);
+            return Mode.IsServerSide
+                ? await ApplyOnServerAsync(key, Manifests.Bytes(WithoutServerFields(body)!), cancellationToken)
+                : await ApplyAsync(key, WithoutServerFields(LastApplied.Annotate(body))!, cancellationToken);
         }
         catch (ApiException rejection)
         {
@@ -72,6 +81,32 @@ internal sealed partial class Applier(
                 Message = $"{LocationOf(manifest, rejection.Status)}: "
                 + $"{rejection.Status.Message}"
             }, rejection);
+        }
+    }
+
+    private async Task<Applied> ApplyOnServerAsync(
+        ResourceKey key, ReadOnlyMemory<byte> configuration, CancellationToken cancellationToken)
+    {
+        for (var upgrades = 0; ; upgrades++)
+        {
+            var applied = await client.PatchAsync(key, null, PatchKind.Apply, configuration,
+                Write with { Force = Mode.ForceConflicts }, cancellationToken);
+            if (isDryRun || upgrades > ConflictsMax
+                || LastApplied.UpgradePatch(applied.ToDocument(), Write.FieldManager!) is not { } upgrade)
+            {
+                return new(applied, "serverside-applied");
+            }
+
+            try
+            {
+                // Take over the fields of client-side apply. The next apply removes those that the manifest omits.
+                await client.PatchAsync(key, null, PatchKind.Merge, Manifests.Bytes(upgrade), Write, cancellationToken);
+            }
+            catch (ApiException raced) when (raced.IsConflict && upgrades < ConflictsMax)
+            {
+                // The object was modified since the apply. Retry.
+                continue;
+            }
         }
     }
 
@@ -90,7 +125,7 @@ internal sealed partial class Applier(
                 {
                     var created = Manifests.Bytes(WithoutNulls(annotated)!);
                     return new(await client.CreateAsync(key.Resource, key.Namespace,
-                        created, Write with { DryRun = isDryRun }, cancellationToken), "created");
+                        created, Write, cancellationToken), "created");
                 }
 
                 var document = current.ToDocument();
@@ -102,7 +137,7 @@ internal sealed partial class Applier(
                 if (patch["metadata"] is not JsonObject metadata) patch["metadata"] = metadata = [];
                 metadata["resourceVersion"] = current.ResourceVersion.ToString();
                 var patched = await client.PatchAsync(key,
-                    null, PatchKind.Merge, Manifests.Bytes(patch), Write with { DryRun = isDryRun }, cancellationToken);
+                    null, PatchKind.Merge, Manifests.Bytes(patch), Write, cancellationToken);
                 // Write-only fields (a Secret's stringData) always look changed here, so rely on the server's
                 // resourceVersion.
                 return new(patched, !isDryRun
@@ -182,7 +217,9 @@ internal sealed partial class Applier(
     {
         foreach (var cause in status.Details?.Causes ?? [])
         {
-            if (manifest.Document.Locate(cause.Field) is { } place) return $"{manifest.Document.File}:{place.Line}";
+            // The field of an apply conflict starts with a dot.
+            var field = cause.Field.TrimStart('.');
+            if (manifest.Document.Locate(field) is { } place) return $"{manifest.Document.File}:{place.Line}";
         }
 
         // Unknown or mistyped fields appear only in the message: unknown field "spec.x", or into field spec.x of type

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Cli;
 

@@ -17,6 +17,9 @@ internal static class ErrorFormatter
                 + "`controlplane dev` or `init` wrote for this cluster",
             "ServiceUnavailable" => "; the servers have no leader or are starting: try again in a moment",
             "Timeout" => "; the change may or may not have been applied: check before retrying",
+            "Conflict" when status.Details?.Causes is [{ Reason: "FieldManagerConflict" }, ..] =>
+                "\nOther managers own these fields. Remove them from the manifest, set them to their current values,"
+                + " or take them over with --force-conflicts",
             _ => "",
         };
         return status.Reason.Length == 0 ? $"Error from server: {status.Message}{remedy}"

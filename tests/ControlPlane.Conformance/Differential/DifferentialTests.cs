@@ -7,7 +7,8 @@ namespace ControlPlane.Conformance.Differential;
 
 /// <summary>Sends the same writes to kube-apiserver and to our server. They must agree, except where
 /// <c>known-differences.txt</c> explains why not.</summary>
-public sealed class DifferentialTests(ITestOutputHelper output) : IAsyncDisposable
+[Collection(nameof(SharedServers))]
+public sealed class DifferentialTests(SharedServers shared, ITestOutputHelper output)
 {
     private const string DryRun = "?dryRun=All";
 
@@ -22,7 +23,7 @@ public sealed class DifferentialTests(ITestOutputHelper output) : IAsyncDisposab
         "{status: {loadBalancer: {ingress: [{ip: x}]}}}",
     ];
 
-    private readonly ServerPair _servers = new();
+    private readonly ServerPair _servers = shared.Pair;
     private readonly ConcurrentBag<string> _differences = [];
 
     [SlowFact(budgetSeconds: 900)]
@@ -34,8 +35,6 @@ public sealed class DifferentialTests(ITestOutputHelper output) : IAsyncDisposab
         await CompareUpdatesAsync();
         AssertOnlyKnownDifferences();
     }
-
-    public ValueTask DisposeAsync() => _servers.DisposeAsync();
 
     private async Task CompareCreatesAsync()
     {
@@ -81,9 +80,20 @@ public sealed class DifferentialTests(ITestOutputHelper output) : IAsyncDisposab
         foreach (var patch in StatusPatches)
         {
             var (real, ours) = await _servers.SendAsync(HttpMethod.Patch, $"{path}/status{DryRun}", Seeds.Parse(patch));
-            if (!CompareOutcome($"{label} /status {patch}", real, ours) || Changed(real) == Changed(ours)) continue;
-            _differences.Add($"{label} /status {patch}: metadata changed there: {Changed(real)}");
+            if (!CompareOutcome($"{label} /status {patch}", real, ours)) continue;
+            if (Changed(real) != Changed(ours))
+            {
+                _differences.Add($"{label} /status {patch}: metadata changed there: {Changed(real)}");
+            }
+            else if (OwnsMetadata(real) != OwnsMetadata(ours))
+            {
+                _differences.Add($"{label} /status {patch}: metadata owned there: {OwnsMetadata(real)}");
+            }
         }
+
+        static bool OwnsMetadata(Response response) => response.Body.Items("metadata", "managedFields").Any(entry =>
+            entry.Text("manager") == "unknown" && entry.Text("subresource") == "status"
+            && entry.At("fieldsV1", "f:metadata") is not null);
 
         static bool Changed(Response response) => response.Body.Text("metadata", "labels", "x") == "z"
             || response.Body.Text("metadata", "annotations", "x") == "z"

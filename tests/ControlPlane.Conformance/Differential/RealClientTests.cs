@@ -107,9 +107,8 @@ public sealed class RealClientTests
         await pool.StartAsync("usual");
         pool.Registry.Add("library/nginx:1.16.0", TestImage.Nginx("from the chart\n"));
         await KubectlAsync(pool.Scratch, "create -f -", ExistsPod);
-        await KubernetesTools.RunAsync("helm", pool.KubeConfig, pool.Scratch, ["create", "demo"]);
-        await KubernetesTools.RunAsync(
-            "helm", pool.KubeConfig, pool.Scratch, ["install", "demo", "demo", "--server-side=false", "--wait"]);
+        await HelmAsync(pool.Scratch, "create demo");
+        await HelmAsync(pool.Scratch, "install demo demo --wait");
         await KubectlAsync(pool.Scratch, "wait pod/exists --for=condition=Ready --timeout=100s");
         // The node programs the Service a moment after its pod is ready.
         await Eventually.BecomesAsync(
@@ -117,6 +116,50 @@ public sealed class RealClientTests
                 ["exec", "exists", "--", "sh", "-c", "curl -sm 2 demo || true"]),
             page => page == "from the chart\n", StartTimeout);
     }
+
+    [SlowFact(budgetSeconds: 120)]
+    public async Task Helm_with_its_defaults_installs_upgrades_rolls_back_and_uninstalls()
+    {
+        const string State = "get deployment demo -o jsonpath={.spec.replicas}/{.spec.template.metadata.labels.tier}"
+            + "/{.metadata.managedFields[?(@.manager==\"helm\")].operation}";
+        KubernetesTools.Require("helm");
+        using var scratch = new Scratch();
+        await using var cluster = await StartAsync(scratch);
+        await HelmAsync(scratch, "create demo");
+        await HelmAsync(scratch, "install demo demo");
+        Assert.Equal("1//Apply", await KubectlAsync(scratch, State));
+        await HelmAsync(scratch, "upgrade demo demo --set replicaCount=2,podLabels.tier=web");
+        Assert.Equal("2/web/Apply", await KubectlAsync(scratch, State));
+        await HelmAsync(scratch, "rollback demo");
+        Assert.Equal("1//Apply", await KubectlAsync(scratch, State));
+        await HelmAsync(scratch, "uninstall demo");
+        Assert.Empty(await KubectlAsync(scratch, "get deployment,service -l app.kubernetes.io/instance=demo -o name"));
+
+        // A release that was installed with client-side apply moves over, and loses the fields that it drops.
+        await HelmAsync(scratch, "install demo demo --server-side=false --set podLabels.tier=web");
+        await HelmAsync(scratch, "upgrade demo demo --server-side=true --reset-values --set replicaCount=3");
+        Assert.Equal("3//Apply", await KubectlAsync(scratch, State));
+    }
+
+    [SlowFact(budgetSeconds: 120)]
+    public async Task Kubectl_moves_from_client_side_to_server_side_apply_and_back()
+    {
+        const string Data = "get configmap c -o jsonpath={.data}";
+        KubernetesTools.Require("kubectl");
+        using var scratch = new Scratch();
+        await using var cluster = await StartAsync(scratch);
+        await KubectlAsync(scratch, "apply -f -", Manifest("a: '1', b: '1', c: '1'"));
+        await KubectlAsync(scratch, "apply --server-side -f -", Manifest("a: '2', b: '1'"));
+        Assert.Equal("""{"a":"2","b":"1"}""", await KubectlAsync(scratch, Data));
+        await KubectlAsync(scratch, "apply -f -", Manifest("a: '3'"));
+        Assert.Equal("""{"a":"3"}""", await KubectlAsync(scratch, Data));
+
+        static string Manifest(string data) =>
+            $"apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c\ndata: {{{data}}}";
+    }
+
+    private static Task<string> HelmAsync(Scratch scratch, string arguments) =>
+        KubernetesTools.RunAsync("helm", scratch["kubeconfig"], scratch, arguments.Split(' '));
 
     private static async Task<BinaryProcess> StartAsync(Scratch scratch)
     {

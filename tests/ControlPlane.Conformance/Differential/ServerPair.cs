@@ -28,13 +28,14 @@ internal sealed class ServerPair : IAsyncDisposable
     private readonly Stack<IAsyncDisposable> _processes = [];
     private readonly int[] _ports = Scratch.FreePorts(2);
     private Kubernetes? _client;
+    private Task? _launch;
 
-    /// <summary>Starts both servers. Skips the test if kube-apiserver is missing.</summary>
+    /// <summary>Starts both servers on the first call. Skips the test if kube-apiserver is missing.</summary>
     public Task StartAsync()
     {
         var apiServer = KubernetesTools.Require("kube-apiserver");
         Assert.SkipWhen(EtcdServer.Binary is null, "etcd is not on the PATH");
-        return LaunchAsync(apiServer);
+        return _launch ??= LaunchAsync(apiServer);
     }
 
     public static ResourceDescriptor ResourceOf(JsonObject document) =>
@@ -42,10 +43,12 @@ internal sealed class ServerPair : IAsyncDisposable
 
     /// <summary>Sends the same request to both servers. A PATCH is a merge patch, or a JSON patch if it is a list.
     /// </summary>
-    public async Task<(Response Real, Response Ours)> SendAsync(HttpMethod method, string path, JsonNode? body)
+    /// <param name="type">Overrides the Content-Type.</param>
+    public async Task<(Response Real, Response Ours)> SendAsync(
+        HttpMethod method, string path, JsonNode? body, string? type = null)
     {
         var json = body?.ToJsonString();
-        var type = method != HttpMethod.Patch ? "application/json"
+        type ??= method != HttpMethod.Patch ? "application/json"
             : body is JsonArray ? "application/json-patch+json"
             : "application/merge-patch+json";
         var both = await Task.WhenAll(_ports.Select(port => SendAsync(port, method, path, json, type)));

@@ -22,7 +22,6 @@ internal static partial class StoredForms
     private static IEnumerable<KeyValuePair<string, string>> Leaves(JsonNode? node, string path) => node switch
     {
         null => [],
-        _ when path == ".metadata.managedFields" => [],
         _ when Generated().IsMatch(path) => [new(path, "generated")],
         JsonObject members => members.SelectMany(one => Leaves(one.Value, $"{path}.{one.Key}"))
             .DefaultIfEmpty(new(path, "{}")),
@@ -30,7 +29,7 @@ internal static partial class StoredForms
         _ => [new(path, node.ToJsonString())],
     };
 
-    [GeneratedRegex(@"^\.metadata\.(uid|creationTimestamp)$|(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid"
-        + "|TransitionTime)$")]
+    [GeneratedRegex(@"^\.metadata\.(uid|creationTimestamp|resourceVersion|managedFields\.\d+\.time)$"
+        + @"|(?<!f:\w*)(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid|TransitionTime)$")]
     private static partial Regex Generated();
 }

@@ -42,8 +42,14 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         var type = spec.Text("type");
         if (ServiceTypes.IsExternal(spec)) spec.DefaultText("externalTrafficPolicy", "Cluster");
         if (type == "LoadBalancer") spec.Default("allocateLoadBalancerNodePorts", true);
-        if (type == "ExternalName") return;
-        spec.DefaultText("internalTrafficPolicy", "Cluster");
+        if (type != "ExternalName") spec.DefaultText("internalTrafficPolicy", "Cluster");
+    }
+
+    // The IP families are not defaults, so the writer must not come to own them in managedFields.
+    public override void Admit(JsonObject document, bool isNew, Surroundings others)
+    {
+        var spec = document.ObjectOrNew("spec");
+        if (spec.Text("type") == "ExternalName") return;
         // A headless Service without a selector has no addresses of its own, so it covers both families.
         var isUnrestricted = spec.Text("clusterIP") == "None" && !spec.Has("selector");
         spec.DefaultText("ipFamilyPolicy", isUnrestricted ? "RequireDualStack" : "SingleStack");
@@ -64,8 +70,8 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
         base.PrepareForUpdate(updated, existing, subresource, context);
-        if (subresource is not null) return;
-        ServiceTypes.DropObsoleteFields(updated.ObjectOrNew("spec"), existing.ObjectOrNew("spec"));
+        if (subresource is not null) updated.ObjectOrNew("status").ObjectOrNew("loadBalancer");
+        else ServiceTypes.DropObsoleteFields(updated.ObjectOrNew("spec"), existing.ObjectOrNew("spec"));
     }
 
     internal override void ValidateKind(JsonObject document, FieldErrors errors) =>

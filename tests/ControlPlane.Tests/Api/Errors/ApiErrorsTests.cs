@@ -101,6 +101,7 @@ public sealed partial class ApiErrorsTests
         var type when type == typeof(ResourceDescriptor) => Jobs,
         var type when type == typeof(GroupVersionKind) => Jobs.Kind,
         var type when type == typeof(FieldErrors) => new FieldErrors(),
+        var type when type == typeof(IEnumerable<FieldError>) => Array.Empty<FieldError>(),
         var type when type == typeof(int) => 1,
         var type when type == typeof(long) => 1L,
         var type when type == typeof(Exception) => new InvalidOperationException(),

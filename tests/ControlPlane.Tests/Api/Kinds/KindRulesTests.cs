@@ -272,7 +272,7 @@ public class KindRulesTests
     private static void RemoveAdmittedFields(JsonObject stored)
     {
         if (stored["spec"] is not JsonObject spec) return;
-        foreach (var field in new[] { "clusterIP", "clusterIPs" }) spec.Remove(field);
+        foreach (var field in new[] { "clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy" }) spec.Remove(field);
         if (stored["kind"]!.ToString() != "Pod") return;
         foreach (var field in new[] { "serviceAccountName", "serviceAccount", "tolerations", "priority", "preemptionPolicy" }) spec.Remove(field);
         spec["volumes"]!.AsArray().RemoveAt(4);

@@ -114,11 +114,14 @@ public sealed class OpenApiDocumentsTests
     }
 
     [Fact]
-    public void Patches_are_accepted_in_three_media_types()
+    public void Patches_are_accepted_in_four_media_types()
     {
         var content = (JsonObject)Batch["paths"]!["/apis/batch/v1/namespaces/{namespace}/jobs/{name}"]!["patch"]!["requestBody"]!["content"]!;
         Assert.Equal(
-            ["application/json-patch+json", "application/merge-patch+json", "application/strategic-merge-patch+json"],
+            [
+                "application/apply-patch+yaml", "application/json-patch+json", "application/merge-patch+json",
+                "application/strategic-merge-patch+json",
+            ],
             content.Select(media => media.Key));
     }
 

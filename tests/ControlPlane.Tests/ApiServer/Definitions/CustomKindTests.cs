@@ -47,7 +47,7 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
         // kubectl apply uses a strategic merge patch whenever one is advertised, and custom resources do not support
         // it.
         var patch = schema["paths"]!["/apis/found.test/v1/namespaces/{namespace}/sites/{name}"]!["patch"]!;
-        Assert.Equal(["application/json-patch+json", "application/merge-patch+json"],
+        Assert.Equal(["application/apply-patch+yaml", "application/json-patch+json", "application/merge-patch+json"],
             patch["requestBody"]!["content"]!.AsObject().Select(media => media.Key));
         var old = await OkAsync("GET", "/openapi/v2");
         Assert.NotNull(old["definitions"]!["test.found.v1.Site"]);

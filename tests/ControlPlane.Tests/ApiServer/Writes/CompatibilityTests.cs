@@ -134,7 +134,7 @@ public sealed class CompatibilityTests(ServerFixture server) : IClassFixture<Ser
 
         (code, service) = await SendAsync("PATCH", $"{services}/s", "spec: {type: ClusterIP}");
         Assert.Equal(200, code);
-        Assert.DoesNotMatch("[nN]odePort|externalTrafficPolicy", service!.ToJsonString());
+        Assert.DoesNotMatch("[nN]odePort|externalTrafficPolicy", service!["spec"]!.ToJsonString());
     }
 
     [Fact]

@@ -4,50 +4,19 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 
-namespace ControlPlane.Commands;
+namespace ControlPlane.Api.FieldManagement;
 
-/// <summary>
-/// The last-applied-configuration annotation. Matches kubectl byte for byte, so that an apply by one tool is
-/// "unchanged" for the other: sorted keys, escaped HTML characters, an empty annotations object and a trailing newline.
-/// </summary>
-internal static class LastApplied
+/// <summary>Serializes JSON exactly like Go's encoder: compact, with sorted keys and escaped HTML characters.</summary>
+internal static class GoJson
 {
-    public const string Annotation = "kubectl.kubernetes.io/last-applied-configuration";
-
-    /// <summary>Returns a copy of the manifest with the annotation added.</summary>
-    public static JsonObject Annotate(JsonObject manifest)
-    {
-        var annotated = (JsonObject)manifest.DeepClone();
-        if (annotated["metadata"] is not JsonObject metadata) annotated["metadata"] = metadata = [];
-        if (metadata["annotations"] is not JsonObject annotations) metadata["annotations"] = annotations = [];
-        annotations.Remove(Annotation);
-        var text = Write(annotated) + "\n";
-        annotations[Annotation] = text;
-        return annotated;
-    }
-
-    /// <summary>Returns the last applied manifest, or null if the object was not created by apply.</summary>
-    public static JsonObject? Of(JsonObject current)
-    {
-        if (current["metadata"]?["annotations"]?[Annotation] is not JsonValue value
-            || value.GetValueKind() != JsonValueKind.String)
-        {
-            return null;
-        }
-
-        // If a user has corrupted the annotation, return null. No fields are then removed, which is the safe choice.
-        return EmbeddedJson.Read(value.GetValue<string>()) as JsonObject;
-    }
-
-    /// <summary>Serializes JSON exactly like Go's encoder.</summary>
-    internal static string Write(JsonNode? node)
+    public static string Write(JsonNode? node)
     {
         var text = new StringBuilder();
         Write(node, text);
         return text.ToString();
     }
 
-    private static void Write(JsonNode? node, StringBuilder text)
+    public static void Write(JsonNode? node, StringBuilder text)
     {
         switch (node)
         {
@@ -80,7 +49,7 @@ internal static class LastApplied
                 WriteString(value.GetValue<string>(), text);
                 break;
             case JsonValue value when value.GetValueKind() == JsonValueKind.Number:
-                text.Append(Number(value));
+                text.Append(Format(value));
                 break;
             default:
                 text.Append(node.ToJsonString());
@@ -88,11 +57,11 @@ internal static class LastApplied
         }
     }
 
-    private static string Number(JsonValue value)
+    private static string Format(JsonValue value)
     {
-        if (value.TryGetValue<long>(out var whole)) return whole.ToString(CultureInfo.InvariantCulture);
+        if (value.Number() is { } whole) return whole.ToString(CultureInfo.InvariantCulture);
         if (value.TryGetValue<ulong>(out var large)) return large.ToString(CultureInfo.InvariantCulture);
-        var number = value.GetValue<double>();
+        if (!value.TryGetValue<double>(out var number) || !double.IsFinite(number)) return value.ToJsonString();
         var size = Math.Abs(number);
         var text = number.ToString("R", CultureInfo.InvariantCulture);
         if (!text.Contains('E')) return text;
@@ -103,7 +72,7 @@ internal static class LastApplied
             : text.Replace("E-0", "e-", StringComparison.Ordinal).Replace('E', 'e');
     }
 
-    private static void WriteString(string value, StringBuilder text)
+    public static void WriteString(string value, StringBuilder text)
     {
         text.Append('"');
         foreach (var c in value)

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Commands;
+using ControlPlane.Api.FieldManagement;
 
-namespace ControlPlane.Tests.Commands;
+namespace ControlPlane.Tests.Api.FieldManagement;
 
 public sealed class LastAppliedTests
 {
@@ -28,7 +28,7 @@ public sealed class LastAppliedTests
     [InlineData(1e-7, "1e-7")]
     [InlineData(-2.5e-8, "-2.5e-8")]
     public void Numbers_are_written_as_Go_writes_them(double number, string text) =>
-        Assert.Equal(text, LastApplied.Write(JsonValue.Create(number)));
+        Assert.Equal(text, GoJson.Write(JsonValue.Create(number)));
 
     [Fact]
     public void An_annotation_of_an_annotation_is_left_out()
