@@ -17,6 +17,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -75,8 +76,12 @@ public sealed class AgentHost : IAsyncDisposable
         var network = isSimulated ? null
             : new HostNetworking(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
                 options.Time);
-        var sources = new CachingSourceReader(new ApiSourceReader(options.Client),
-            pod => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources"), options.Time);
+        string CacheOf(Pod pod) => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources");
+        var sources = new CachingSourceReader(new ApiSourceReader(options.Client), CacheOf, options.Time)
+        {
+            Tokens = options.Client is HttpResourceClient http && !isSimulated
+                ? new(http.Connection, CacheOf, _journal, options.Time) : null,
+        };
         _hostRuntime = network is null ? null : CreateRuntime(options, network, sources);
         _runtime = (IContainerRuntime?)_hostRuntime
             ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Events;
 using ControlPlane.Controllers.GarbageCollection;
@@ -38,6 +39,10 @@ internal static class BuiltInControllers
             .. Reconcilers.With(options.Workers).Select(make => make(context)),
             new ReconcilerController<Namespace, NamespaceDefaults>(
                 context, new(options.CaCertificate), options.Workers),
+            .. options.IssueSecretToken is { } issue
+                ? [new TokenSecretController(context, issue, options.CaCertificate)] : Array.Empty<IController>(),
+            .. options.SignCertificate is { } sign
+                ? [new SigningController(context, sign)] : Array.Empty<IController>(),
             new NamespaceDeletion(context, "namespace-controller", kinds),
             custom,
             heartbeats,

@@ -1,4 +1,6 @@
+using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.ServiceAccounts;
 
 namespace ControlPlane.Controllers;
 
@@ -26,6 +28,12 @@ public sealed record ControllerOptions
     /// publishing.
     /// </summary>
     public string? CaCertificate { get; init; }
+
+    /// <summary>Issues the tokens of ServiceAccount token Secrets. If null, they stay empty.</summary>
+    public SecretTokenIssuer? IssueSecretToken { get; init; }
+
+    /// <summary>Signs approved CertificateSigningRequests. If null, they are neither signed nor cleaned up.</summary>
+    public CertificateSigner? SignCertificate { get; init; }
 
     /// <summary>The source of retry jitter. Must be thread-safe.</summary>
     public Random Random { get; init; } = Random.Shared;

@@ -8,14 +8,15 @@ using ControlPlane.Replica;
 namespace ControlPlane.Benchmarks.Clusters;
 
 /// <summary>
-/// A plain HTTPS connection to one server with the administrator's certificate. Does not use this project's client
-/// library.
+/// A plain HTTPS connection to one server with the administrator's certificate or a token. Does not use this project's
+/// client library.
 /// </summary>
 internal sealed class ApiConnection : IDisposable
 {
     private readonly HttpClient _http;
 
-    public ApiConnection(string url, string pkiDirectory, int connectionCountMax = 64, int connectSecondsMax = 1)
+    public ApiConnection(
+        string url, string pkiDirectory, int connectionCountMax = 64, int connectSecondsMax = 1, string? token = null)
     {
         var authority = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(pkiDirectory, "ca.crt")));
         var identity = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(pkiDirectory, "admin.crt")),
@@ -27,11 +28,13 @@ internal sealed class ApiConnection : IDisposable
             SslOptions = new SslClientAuthenticationOptions
             {
                 // Created once instead of per connection.
-                ClientCertificateContext = SslStreamCertificateContext.Create(identity, null, offline: true),
+                ClientCertificateContext =
+                    token is null ? SslStreamCertificateContext.Create(identity, null, offline: true) : null,
                 CertificateChainPolicy = Trust.Only([authority]),
             },
         };
         _http = new HttpClient(handler) { BaseAddress = new Uri(url), Timeout = Timeout.InfiniteTimeSpan };
+        if (token is not null) _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
     }
 
     public async Task<HttpStatusCode> PostAsync(string path, string json, CancellationToken cancellationToken)

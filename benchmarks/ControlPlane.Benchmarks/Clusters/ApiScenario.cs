@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using ControlPlane.Benchmarks.Loads;
 using ControlPlane.Harness;
 
@@ -6,11 +7,12 @@ namespace ControlPlane.Benchmarks.Clusters;
 
 /// <summary>
 /// Creates, reads and patches ConfigMaps on one server, and prints the throughput and server CPU time per operation.
-/// Given a second binary, alternates between the two for comparison.
+/// Given a second binary, alternates between the two for comparison. With <c>--token</c>, this binary is driven
+/// with a ServiceAccount token under RBAC, and the other still by its administrator.
 /// </summary>
 /// <remarks>
 /// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- api [--against PATH] [--clients 64]
-/// [--seconds 1] [--turns 20]</c>
+/// [--seconds 1] [--turns 20] [--token]</c>
 /// </remarks>
 internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int clients) : IAsyncDisposable
 {
@@ -28,10 +30,12 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         var arguments = new Arguments(words);
         var (clients, span) = (arguments.Number("clients", 64), TimeSpan.FromSeconds(arguments.Number("seconds", 1)));
         var (against, turns) = (arguments.Word("against", ""), arguments.Number("turns", 20));
+        var usesToken = arguments.Has("token");
         arguments.RejectOthers();
         using var scratch = new Scratch();
-        await using var own = await StartAsync(BinaryProcess.BinaryPath, scratch["own"], clients);
-        await using var other = against.Length > 0 ? await StartAsync(against, scratch["other"], clients) : null;
+        await using var own = await StartAsync(BinaryProcess.BinaryPath, scratch["own"], clients, usesToken);
+        await using var other =
+            against.Length > 0 ? await StartAsync(against, scratch["other"], clients, false) : null;
         ApiScenario[] programs = other is null ? [own] : [own, other];
         var loads = new List<(string Row, double PerSecond, double Cpu)>();
         for (var turn = 0; turn < WarmUpRounds + turns; turn++)
@@ -64,13 +68,42 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         return server.DisposeAsync();
     }
 
-    private static async Task<ApiScenario> StartAsync(string program, string directory, int clients)
+    private static async Task<ApiScenario> StartAsync(string program, string directory, int clients, bool usesToken)
     {
         var listen = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         var server = BinaryProcess.Start(
             program, directory, null, ["server", "--name", "s1", "--data", "data", "--listen", listen]);
         await server.WaitForLineAsync("Ready:", TimeSpan.FromSeconds(60));
-        return new(server, new($"https://{listen}", $"{directory}/data/pki", clients, connectSecondsMax: 30), clients);
+        var (url, pki) = ($"https://{listen}", $"{directory}/data/pki");
+        var token = usesToken ? await CreateTokenAsync(url, pki) : null;
+        return new(server, new(url, pki, clients, connectSecondsMax: 30, token), clients);
+    }
+
+    // Bound to a pod, so that each request checks two objects, as it does for a real workload.
+    private static async Task<string> CreateTokenAsync(string url, string pki)
+    {
+        const string Core = "/api/v1/namespaces/default";
+        const string Rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+        using var admin = new ApiConnection(url, pki, connectSecondsMax: 30);
+        foreach (var (path, fields) in new[]
+        {
+            ($"{Core}/serviceaccounts", """ "secrets":[] """),
+            ($"{Core}/pods", """ "spec":{"serviceAccountName":"load","containers":[{"name":"c","image":"i"}]} """),
+            ($"{Rbac}/roles", """
+                "rules":[{"apiGroups":[""],"resources":["configmaps"],"verbs":["create","get","patch"]}]
+                """),
+            ($"{Rbac}/rolebindings", """
+                "roleRef":{"kind":"Role","name":"load"},"subjects":[{"kind":"ServiceAccount","name":"load"}]
+                """),
+        })
+        {
+            await admin.CreateAsync(path, $$"""{"metadata":{"name":"load"}, {{fields}} }""", default);
+        }
+
+        using var response = await admin.SendAsync(HttpMethod.Post, $"{Core}/serviceaccounts/load/token",
+            Json("""{"spec":{"expirationSeconds":86400,"boundObjectRef":{"kind":"Pod","name":"load"}}}"""), default);
+        var issued = JsonElement.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync());
+        return issued.GetProperty("status").GetProperty("token").GetString()!;
     }
 
     private async Task<(double PerSecond, double CpuMicroseconds)> LoadAsync(string work, int turn, TimeSpan span)

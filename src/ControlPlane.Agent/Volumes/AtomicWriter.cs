@@ -3,7 +3,11 @@ using ControlPlane.Agent.Linux;
 namespace ControlPlane.Agent.Volumes;
 
 /// <summary>One file of a ConfigMap, Secret, downward API or projected volume.</summary>
-internal sealed record VolumeFile(byte[] Content, UnixFileMode Mode);
+internal sealed record VolumeFile(byte[] Content, UnixFileMode Mode)
+{
+    /// <summary>The user who owns the file, or null for the agent's.</summary>
+    public long? Owner { get; init; }
+}
 
 /// <summary>
 /// Atomically replaces all files of a volume, using the kubelet's layout. Config reloaders watch for the rename of
@@ -18,6 +22,7 @@ internal static class AtomicWriter
 {
     private const string Data = "..data";
     private const string Temporary = "..data_tmp";
+    private const uint UnchangedGroup = uint.MaxValue;
     private const UnixFileMode DirectoryMode = (UnixFileMode)0x1ed;
 
     /// <summary>Returns a value that changes with every write, or null if nothing has been written.</summary>
@@ -28,8 +33,7 @@ internal static class AtomicWriter
     {
         if (VersionOf(volume) is not { } version) return [];
         var root = Path.Combine(volume, version);
-        return PathsIn(root).ToDictionary(path => path, path => new VolumeFile(
-            File.ReadAllBytes(Path.Combine(root, path)), File.GetUnixFileMode(Path.Combine(root, path))));
+        return PathsIn(root).ToDictionary(path => path, path => ReadFile(Path.Combine(root, path)));
     }
 
     /// <summary>Returns whether the volume contains exactly these files.</summary>
@@ -82,6 +86,13 @@ internal static class AtomicWriter
             CreateDirectory(Path.GetDirectoryName(target)!);
             File.WriteAllBytes(target, file.Content);
             File.SetUnixFileMode(target, file.Mode);
+
+            // Without root, all containers run as the agent's user.
+            if (file.Owner is { } owner && Environment.IsPrivilegedProcess && !UserNamespace.IsRootless
+                && Native.ChangeOwner(target, (uint)owner, UnchangedGroup) != 0)
+            {
+                throw new IOException($"cannot give {target} to user {owner} on this file system");
+            }
         }
 
         if (group is not null) VolumeOwnership.ApplyReadOnly(directory, group.Value);
@@ -96,6 +107,15 @@ internal static class AtomicWriter
         if (isDirectory) return;
         File.WriteAllBytes(target, []);
         File.SetUnixFileMode(target, UnixFileMode.StickyBit);
+    }
+
+    private static VolumeFile ReadFile(string path)
+    {
+        using var file = File.OpenHandle(path);
+        return new(File.ReadAllBytes(path), File.GetUnixFileMode(file))
+        {
+            Owner = FileSyscalls.OwnerOf((int)file.DangerousGetHandle()) is { User: > 0 and var user } ? user : null,
+        };
     }
 
     private static IEnumerable<string> PathsIn(string root) => Directory

@@ -21,14 +21,15 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
     /// <exception cref="ConfigurationMissingException">
     /// A source is missing and the volume has no content yet.
     /// </exception>
-    public string Project(Volume volume, HostInfo node, IReadOnlyDictionary<SourceName, SourceData?> sources)
+    public string Project(Volume volume, HostInfo node, IReadOnlyDictionary<SourceName, SourceData?> sources,
+        IEnumerable<KeyValuePair<string, VolumeFile>> tokens)
     {
         var path = directory.Volume(volume.Name);
         lock (directory.VolumeLock)
         {
             try
             {
-                AtomicWriter.Write(path, ProjectedFiles.Of(pod, volume, node, sources), Group);
+                AtomicWriter.Write(path, ProjectedFiles.Of(pod, volume, node, sources, tokens), Group);
             }
             catch (ConfigurationMissingException) when (AtomicWriter.VersionOf(path) is not null)
             {

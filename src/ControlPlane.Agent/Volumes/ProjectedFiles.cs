@@ -8,7 +8,7 @@ namespace ControlPlane.Agent.Volumes;
 /// <summary>Computes the files of ConfigMap, Secret, downward API and projected volumes. Pure.</summary>
 internal static class ProjectedFiles
 {
-    private const int DefaultMode = 0x1a4;
+    public const int DefaultMode = 0x1a4;
 
     /// <summary>Returns whether the volume's files come from API objects.</summary>
     public static bool IsProjected(Volume volume) =>
@@ -19,9 +19,10 @@ internal static class ProjectedFiles
 
     /// <summary>Returns the files by relative path. If two sources have the same path, the later wins.</summary>
     /// <param name="sources">The objects from <see cref="SourcesOf"/>, with null for those not found.</param>
+    /// <param name="tokens">The files from <see cref="TokenVolumes.FilesOfAsync"/>.</param>
     /// <exception cref="ConfigurationMissingException">A required object, key or field is missing.</exception>
-    public static Dictionary<string, VolumeFile> Of(
-        Pod pod, Volume volume, HostInfo node, IReadOnlyDictionary<SourceName, SourceData?> sources)
+    public static Dictionary<string, VolumeFile> Of(Pod pod, Volume volume, HostInfo node,
+        IReadOnlyDictionary<SourceName, SourceData?> sources, IEnumerable<KeyValuePair<string, VolumeFile>> tokens)
     {
         var files = new Dictionary<string, VolumeFile>(StringComparer.Ordinal);
         var defaultMode = volume.ConfigMap?.DefaultMode ?? volume.Secret?.DefaultMode
@@ -35,6 +36,7 @@ internal static class ProjectedFiles
             }
         }
 
+        foreach (var (path, file) in tokens) files[Normalize(path)] = file;
         return files;
 
         void AddKeys(Keys keys)
@@ -58,7 +60,10 @@ internal static class ProjectedFiles
             }
         }
 
-        void Add(string path, byte[] content, int? mode)
+        void Add(string path, byte[] content, int? mode) =>
+            files[Normalize(path)] = new(content, (UnixFileMode)((mode ?? defaultMode) & 0x1ff));
+
+        string Normalize(string path)
         {
             var normal = Path.GetFullPath(path, "/").Trim('/');
             if (normal.Length == 0 || normal.StartsWith("..", StringComparison.Ordinal))
@@ -67,7 +72,7 @@ internal static class ProjectedFiles
                     $"volume {volume.Name}: path \"{path}\" must name a file and must not start with '..'");
             }
 
-            files[normal] = new(content, (UnixFileMode)((mode ?? defaultMode) & 0x1ff));
+            return normal;
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using ControlPlane.Api.Definitions;
+using ControlPlane.Api.Kinds.CertificateSigningRequests;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.CronJobs;
@@ -72,7 +73,7 @@ public static class KindTable
             "status"),
         new("v1/resourcequotas", typeof(ResourceQuota), new ResourceQuotaRules(), "status"),
         new("v1/secrets", typeof(Secret), new SecretRules()),
-        new("v1/serviceaccounts", typeof(ServiceAccount), new ServiceAccountRules()),
+        new("v1/serviceaccounts", typeof(ServiceAccount), new ServiceAccountRules(), "token"),
         new("v1/services", typeof(Service), new ServiceRules(), "proxy", "status"),
 
         new("apiextensions.k8s.io/v1/customresourcedefinitions", typeof(CustomResourceDefinition),
@@ -91,6 +92,8 @@ public static class KindTable
         new("batch/v1/cronjobs", typeof(CronJob), new CronJobRules(), "status"),
         new("batch/v1/jobs", typeof(Job), new JobRules(), "status"),
 
+        new("certificates.k8s.io/v1/certificatesigningrequests", null, new CertificateSigningRequestRules(),
+            "approval", "status"),
         new("controlplane.dev/v1/queues", typeof(Queue), new QueueRules(), "status"),
         new("coordination.k8s.io/v1/leases", typeof(Lease), new LeaseRules()),
         new("discovery.k8s.io/v1/endpointslices", typeof(EndpointSlice), new EndpointSliceRules()),
@@ -130,6 +133,7 @@ public static class KindTable
 
         // Computed from the request and never stored.
         new("authentication.k8s.io/v1/selfsubjectreviews"),
+        new("authentication.k8s.io/v1/tokenreviews"),
         new("authorization.k8s.io/v1/localsubjectaccessreviews"),
         new("authorization.k8s.io/v1/selfsubjectaccessreviews"),
         new("authorization.k8s.io/v1/selfsubjectrulesreviews"),

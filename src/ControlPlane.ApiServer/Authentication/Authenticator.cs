@@ -1,10 +1,8 @@
 using System.Buffers.Text;
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.Api.Errors;
-using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Authentication;
@@ -12,39 +10,70 @@ namespace ControlPlane.ApiServer.Authentication;
 /// <summary>
 /// Authenticates a request by its bearer token or, without one, by the connection's client certificate.
 /// </summary>
-internal sealed class Authenticator
+/// <param name="chain">Tried in order for a token that is not cached.</param>
+internal sealed class Authenticator(
+    ImmutableArray<ITokenAuthenticator> chain, Revocations revocations, TimeProvider time)
 {
     private const string BearerPrefix = "Bearer ";
     private const string TokenProtocolPrefix = "base64url.bearer.authorization.k8s.io.";
-    private static readonly object CallerItem = new();
 
-    private static readonly Caller JoiningAgent = new("system:joining-agent", [Caller.Joining, Caller.Authenticated]);
+    // A typical token and its identity take 4 KB. The cache is emptied when its tokens reach this total length.
+    private const int CachedCharactersMax = 16 << 20;
 
-    private readonly INodeAuthority? _nodes;
+    // String hashes are seeded per process and compared first, so lookup timing reveals nothing about a cached token.
+    private readonly ConcurrentDictionary<string, VerifiedToken> _verified = new(StringComparer.Ordinal);
+    private int _cachedCharacters;
 
-    // Keyed by the token's hash, so that lookup timing reveals nothing about the secret.
-    private readonly Dictionary<string, Caller> _tokens = new(StringComparer.Ordinal);
+    /// <summary>Returns the request's user, or <see cref="Caller.Anonymous"/> if it has no credentials.</summary>
+    /// <param name="isLongRunning">Whether to abort the request when that user is revoked.</param>
+    /// <exception cref="ApiException">401 for invalid credentials.</exception>
+    public ValueTask<Caller> AuthenticateAsync(HttpContext http, bool isLongRunning) =>
+        BearerTokenOf(http) is { } token
+            ? ByTokenAsync(http, token, isLongRunning) : new(ClientCertificates.Authenticate(http));
 
-    /// <param name="tokens">Static bearer tokens and their users.</param>
-    /// <param name="nodes">Validates join tokens. Null if there are none.</param>
-    public Authenticator(IReadOnlyDictionary<string, Caller> tokens, INodeAuthority? nodes)
+    /// <summary>Checks everything about a token except its audiences.</summary>
+    /// <exception cref="ApiException">401 if it is not authentic, has expired or was revoked.</exception>
+    public async ValueTask<VerifiedToken> VerifyAsync(ReadOnlyMemory<char> token, CancellationToken cancellationToken)
     {
-        _nodes = nodes;
-        foreach (var (token, caller) in tokens) _tokens[Fingerprint(token)] = WithAuthenticated(caller);
+        if (!_verified.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token.Span, out var verified))
+        {
+            verified = await VerifyUncachedAsync(token.ToString());
+        }
+
+        var now = time.GetUtcNow();
+        if (now >= verified.Expires) throw ApiErrors.Unauthorized("the token has expired; request a new one");
+        if (now < verified.NotBefore)
+        {
+            throw ApiErrors.Unauthorized("the token is not valid yet; check the clocks of the servers");
+        }
+
+        if (verified.Credential is { } credential && await revocations.IsRevokedAsync(credential, cancellationToken))
+        {
+            throw ApiErrors.Unauthorized(credential.IsOfUser
+                ? "this user's access was revoked; ask an administrator for a new kubeconfig"
+                : "the token's ServiceAccount, or the object that it is bound to, was deleted");
+        }
+
+        return verified;
     }
 
-    /// <exception cref="ApiException">
-    /// 401 for invalid credentials. A request without any is <see cref="Caller.Anonymous"/>.
-    /// </exception>
-    public Caller Authenticate(HttpContext http)
+    /// <summary>Whether a WebSocket subprotocol carries a bearer token. It must never be echoed.</summary>
+    public static bool IsTokenProtocol(string protocol) =>
+        protocol.StartsWith(TokenProtocolPrefix, StringComparison.Ordinal);
+
+    private static ReadOnlyMemory<char>? BearerTokenOf(HttpContext http)
     {
-        var authorization = http.Request.Headers.Authorization.ToString();
-        if (authorization.Length > 0) return ByToken(authorization);
+        if (http.Request.Headers.Authorization.ToString() is { Length: > 0 } authorization)
+        {
+            return authorization.StartsWith(BearerPrefix, StringComparison.OrdinalIgnoreCase)
+                ? authorization.AsMemory(BearerPrefix.Length).Trim() : throw ApiErrors.Unauthorized();
+        }
+
         // Browsers cannot set headers on a WebSocket, so SignalR clients send the token in the query.
         if (http.Request.Path.StartsWithSegments("/hubs")
             && http.Request.Query["access_token"].FirstOrDefault() is { Length: > 0 } token)
         {
-            return ByToken(BearerPrefix + token);
+            return token.AsMemory().Trim();
         }
 
         // Kubernetes' browser clients send it as a subprotocol instead.
@@ -53,62 +82,43 @@ internal sealed class Authenticator
         {
             var encoded = protocol.AsSpan(TokenProtocolPrefix.Length);
             if (!Base64Url.IsValid(encoded)) throw ApiErrors.Unauthorized();
-            return ByToken(BearerPrefix + Encoding.UTF8.GetString(Base64Url.DecodeFromChars(encoded)));
+            return Encoding.UTF8.GetString(Base64Url.DecodeFromChars(encoded)).AsMemory().Trim();
         }
 
-        if (!http.Request.IsHttps) return Caller.Anonymous;
+        return null;
+    }
 
-        // The certificate belongs to the connection, so cache its user per connection.
-        var items = http.Features.Get<IConnectionItemsFeature>()?.Items;
-        if (items is null) return ByConnection(http);
-        // HTTP/2 streams run concurrently, and the dictionary is not thread-safe.
-        lock (items)
+    private async ValueTask<Caller> ByTokenAsync(HttpContext http, ReadOnlyMemory<char> token, bool isLongRunning)
+    {
+        var verified = await VerifyAsync(token, http.RequestAborted);
+        if (!verified.Audiences.Contains(ServiceAccountTokens.Issuer))
         {
-            if (items.TryGetValue(CallerItem, out var known) && known is Caller caller) return caller;
-            caller = ByConnection(http);
-            items[CallerItem] = caller;
-            return caller;
+            throw ApiErrors.Unauthorized($"the token's audiences do not include {ServiceAccountTokens.Issuer}");
         }
-    }
 
-    /// <summary>Whether a WebSocket subprotocol carries a bearer token. It must never be echoed.</summary>
-    public static bool IsTokenProtocol(string protocol) =>
-        protocol.StartsWith(TokenProtocolPrefix, StringComparison.Ordinal);
-
-    // The TLS handshake has already rejected certificates that the cluster CA did not issue.
-    private static Caller ByConnection(HttpContext http) =>
-        http.Connection.ClientCertificate is { } certificate ? ByCertificate(certificate) : Caller.Anonymous;
-
-    private Caller ByToken(string authorization)
-    {
-        if (!authorization.StartsWith(BearerPrefix, StringComparison.OrdinalIgnoreCase)) throw ApiErrors.Unauthorized();
-        var token = authorization[BearerPrefix.Length..].Trim();
-        if (_tokens.TryGetValue(Fingerprint(token), out var caller)) return caller;
-        return _nodes?.IsJoinToken(token) == true ? JoiningAgent : throw ApiErrors.Unauthorized();
-    }
-
-    private static Caller ByCertificate(X509Certificate2 certificate)
-    {
-        var name = "";
-        var groups = ImmutableArray.CreateBuilder<string>();
-        foreach (var part in certificate.SubjectName.EnumerateRelativeDistinguishedNames())
+        if (isLongRunning && verified.Credential is { } credential)
         {
-            if (part.HasMultipleElements) continue;
-            if (part.GetSingleElementType().Value == "2.5.4.3") name = part.GetSingleElementValue() ?? "";
-            else if (part.GetSingleElementType().Value == "2.5.4.10" && part.GetSingleElementValue() is { } group)
+            http.Response.RegisterForDispose(revocations.Watch(credential, http.Abort));
+        }
+
+        return verified.Caller;
+    }
+
+    private async Task<VerifiedToken> VerifyUncachedAsync(string token)
+    {
+        foreach (var authenticator in chain)
+        {
+            if (await authenticator.VerifyAsync(token) is not { } verified) continue;
+            if (!verified.IsCacheable) return verified;
+            if (Interlocked.Add(ref _cachedCharacters, token.Length) > CachedCharactersMax)
             {
-                groups.Add(group);
+                Volatile.Write(ref _cachedCharacters, 0);
+                _verified.Clear();
             }
+
+            return _verified.GetOrAdd(token, verified);
         }
 
-        return name.Length == 0
-            ? throw ApiErrors.Unauthorized("the client certificate names no user: its subject needs a CN")
-            : WithAuthenticated(new Caller(name, groups.DrainToImmutable()));
+        throw ApiErrors.Unauthorized();
     }
-
-    private static Caller WithAuthenticated(Caller caller) =>
-        caller.IsIn(Caller.Authenticated) ? caller : caller with { Groups = caller.Groups.Add(Caller.Authenticated) };
-
-    private static string Fingerprint(string token) =>
-        Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
 }

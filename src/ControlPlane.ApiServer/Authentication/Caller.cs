@@ -31,6 +31,12 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
     public ImmutableDictionary<string, ImmutableArray<string>> Extra { get; init; } =
         ImmutableDictionary<string, ImmutableArray<string>>.Empty;
 
+    /// <summary>
+    /// The objects whose deletion revokes this identity, for <see cref="Revocations"/>. Empty if it cannot be revoked.
+    /// Not a secret.
+    /// </summary>
+    public string Credential { get; init; } = "";
+
     public bool IsAnonymous => ReferenceEquals(this, Anonymous);
 
     public bool IsIn(string group) => Groups.Contains(group);

@@ -34,7 +34,7 @@ internal sealed partial class ApiMiddleware(
             if (origins.TryHandlePreflight(http)) return;
             var info = RequestInfo.Of(http.Request);
             if (info.IsResource) verb = info.Verb;
-            var caller = authenticator.Authenticate(http);
+            var caller = await authenticator.AuthenticateAsync(http, info.IsLongRunning);
             await using var guard = authorization.GuardFor(http, info);
             caller = authorization.Impersonate(http, info, caller, guard);
             http.SetCaller(caller);

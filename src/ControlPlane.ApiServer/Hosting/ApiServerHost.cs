@@ -12,6 +12,7 @@ using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Http;
+using ControlPlane.ApiServer.Identities;
 using ControlPlane.ApiServer.Limits;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Logs;
@@ -45,6 +46,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private readonly ApiPipeline _pipeline;
     private readonly CancellationTokenSource _stopping;
     private readonly Task _bootstrap;
+    private readonly Task _revocations;
     private readonly ExecEndpoint _exec;
     private bool _isStopped;
 
@@ -55,6 +57,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         Task bootstrap,
         IPodLogs logs,
         AgentSessions sessions,
+        IdentityServices identities,
         IReadOnlyList<Uri> addresses)
     {
         _app = app;
@@ -65,7 +68,13 @@ public sealed class ApiServerHost : IAsyncDisposable
         Addresses = addresses;
         Client = new InProcessClient(pipeline);
         Logs = logs;
+        (Tokens, Revocations) = (identities.Issuer, identities.Revocations);
+        _revocations = Revocations.RunAsync(stopping.Token);
     }
+
+    public TokenIssuer Tokens { get; }
+
+    public Revocations Revocations { get; }
 
     /// <summary>The listen addresses, with the ports that were actually bound.</summary>
     public IReadOnlyList<Uri> Addresses { get; }
@@ -119,9 +128,11 @@ public sealed class ApiServerHost : IAsyncDisposable
             var agents = new AgentStreamEndpoint(connections, stopping.Token);
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
+            var identities = new IdentityServices(
+                store, options.Tokens, options.Nodes, options.TokenKeys, options.Time);
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
-                stopping.Token);
+                identities, stopping.Token);
             app.UseWebSockets(
                 new WebSocketOptions
                 {
@@ -147,7 +158,8 @@ public sealed class ApiServerHost : IAsyncDisposable
             var addresses = bound.Select(address => new Uri(address)).ToList();
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
-                app, pipeline, stopping, RunBootstrapAsync(bootstrap, stopping.Token), logs, sessions, addresses);
+                app, pipeline, stopping, RunBootstrapAsync(bootstrap, stopping.Token), logs, sessions, identities,
+                addresses);
         }
         catch
         {
@@ -192,6 +204,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         _isStopped = true;
         await _stopping.CancelAsync();
         await _bootstrap;
+        await _revocations;
         await _app.StopAsync(cancellationToken);
         await _app.DisposeAsync();
         await _pipeline.DisposeAsync();
@@ -273,6 +286,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         AgentConnections agents,
         AgentLogs logs,
         AgentSessions sessions,
+        IdentityServices identities,
         CancellationToken stopping)
     {
         var responses = new ResponseWriter(options.Yaml, options.Time);
@@ -287,6 +301,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         var dialer = new PodDialer(pipeline, sessions);
         var ports = new PortForwardEndpoint(sessions, dialer, stopping);
         var proxy = new ProxyEndpoint(dialer, new KubeletEndpoints(pipeline, agents), stopping);
+        var virtualObjects = new VirtualObjects(bodies, responses);
         var subresources = new Dictionary<string, SubresourceEndpoint>(StringComparer.Ordinal)
         {
             ["attach"] = (http, target, _, _) => exec.AttachAsync(http, target.Key),
@@ -296,6 +311,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             ["portforward"] = (http, target, _, _) => ports.ServeAsync(http, target.Key),
             ["proxy"] = (http, target, _, _) => proxy.ServeAsync(http, target),
             ["scale"] = new ScaleEndpoint(pipeline, bodies, responses).ServeAsync,
+            ["token"] = new TokenRequestEndpoint(pipeline.Context, identities.Issuer, virtualObjects).ServeAsync,
         };
         var resources = new ResourceEndpoint(
             pipeline,
@@ -310,15 +326,17 @@ public sealed class ApiServerHost : IAsyncDisposable
             origins,
             pipeline.Context.Kinds,
             resources,
+            new TokenReviewEndpoint(identities.Authenticator, virtualObjects),
             new ReportEndpoint(pipeline, bodies),
             new DiscoveryEndpoint(pipeline.Context.Kinds, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, bootstrap, counters,
                 new MemberEndpoint(store, store as IMemberOperations),
-                options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null, stopping));
+                options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null,
+                new IssuerEndpoint(pipeline, identities.Issuer, address), stopping));
         return new ApiMiddleware(
             origins,
-            new Authenticator(options.Tokens, options.Nodes),
+            identities.Authenticator,
             new AuthorizationFilter(pipeline.Authorizer, options.Time),
             limits,
             router,

@@ -36,6 +36,12 @@ public sealed record ApiServerOptions
     public IReadOnlyDictionary<string, Caller> Tokens { get; init; } = new Dictionary<string, Caller>();
 
     /// <summary>
+    /// The secrets from which the token signing keys are derived, 32 bytes each and the same on all servers. The first
+    /// signs, and all verify. If empty, tokens are valid only on this server and until it stops.
+    /// </summary>
+    public IReadOnlyList<byte[]> TokenKeys { get; init; } = [];
+
+    /// <summary>
     /// Issues node certificates and join tokens. If null, agents must get their credentials elsewhere.
     /// </summary>
     public INodeAuthority? Nodes { get; init; }

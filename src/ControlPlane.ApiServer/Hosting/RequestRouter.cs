@@ -6,6 +6,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Http;
+using ControlPlane.ApiServer.Identities;
 using ControlPlane.ApiServer.Sessions;
 using Microsoft.AspNetCore.Http;
 
@@ -16,6 +17,7 @@ internal sealed class RequestRouter(
     CorsPolicy origins,
     ServedKinds kinds,
     ResourceEndpoint resources,
+    TokenReviewEndpoint tokenReviews,
     ReportEndpoint reports,
     DiscoveryEndpoint discovery,
     ServerEndpoint server)
@@ -51,7 +53,9 @@ internal sealed class RequestRouter(
             origins.RequireAllowedBrowser(http);
         }
 
-        return resources.ServeAsync(http, target, info.Verb, caller);
+        return TokenReviewEndpoint.Serves(target, info.Verb)
+            ? tokenReviews.ServeAsync(http, target)
+            : resources.ServeAsync(http, target, info.Verb, caller);
     }
 
     // An unknown resource may have just been defined through another server, so retry after a linearizable read.

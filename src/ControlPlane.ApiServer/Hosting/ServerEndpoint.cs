@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Http;
+using ControlPlane.ApiServer.Identities;
 using ControlPlane.ApiServer.Watches;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
@@ -19,6 +20,7 @@ internal sealed class ServerEndpoint(
     RequestCounters counters,
     MemberEndpoint members,
     JoinEndpoint? joining,
+    IssuerEndpoint issuer,
     CancellationToken stopping)
 {
     // The time a health check waits for a quorum read.
@@ -56,9 +58,9 @@ internal sealed class ServerEndpoint(
                 return true;
             case "/controlplane":
                 return (joining is not null && await joining.TryServeAsync(http, path))
-                    || await members.TryServeAsync(http, path);
+                    || await issuer.TryServeAsync(http, path) || await members.TryServeAsync(http, path);
             default:
-                return false;
+                return await issuer.TryServeAsync(http, path);
         }
     }
 

@@ -50,10 +50,10 @@ internal sealed class SmallBody
     }
 
     /// <summary>Writes a small JSON object as the response.</summary>
-    public static async Task RespondAsync(HttpContext http, JsonObject document)
+    public static async Task RespondAsync(HttpContext http, JsonObject document, string type = "application/json")
     {
         var bytes = JsonSerializer.SerializeToUtf8Bytes(document);
-        http.Response.ContentType = "application/json";
+        http.Response.ContentType = type;
         http.Response.Headers["X-Content-Type-Options"] = "nosniff";
         http.Response.ContentLength = bytes.Length;
         if (!HttpMethods.IsHead(http.Request.Method))

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Pki;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
@@ -15,6 +16,7 @@ internal static class AdmissionPlugins
         new RbacAdmission(pipeline.Authorizer),
         new KindAdmission(pipeline.Context),
         new LimitRangeAdmission(pipeline.Context.Values),
+        new SigningRequestAdmission(pipeline.Authorizer),
 
         // Policies and webhooks belong here: after the built-in checks, and before anything is allocated or charged.
 

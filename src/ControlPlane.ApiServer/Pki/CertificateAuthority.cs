@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Pki;
 
@@ -88,11 +89,15 @@ public sealed class CertificateAuthority
     /// Like <see cref="IssueClient"/>, but for a public key whose private key stays with the requester.
     /// </summary>
     /// <returns>The certificate in PEM.</returns>
-    public string SignClient(string user, string group, PublicKey key, DateTimeOffset now)
+    public string SignClient(string user, string group, PublicKey key, DateTimeOffset now) =>
+        SignClient(SubjectOf(user, group), key, now, null);
+
+    /// <param name="lifetime">Limited to one year, which is also the default.</param>
+    internal string SignClient(X500DistinguishedName subject, PublicKey key, DateTimeOffset now, TimeSpan? lifetime)
     {
-        var request = new CertificateRequest(SubjectOf(user, group), key, HashAlgorithmName.SHA256);
+        var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.2")], false));
-        using var certificate = Sign(request, now);
+        using var certificate = Sign(request, now, lifetime < LeafLifetime ? lifetime : null);
         return certificate.ExportCertificatePem();
     }
 
@@ -116,7 +121,7 @@ public sealed class CertificateAuthority
         return new(certificate.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem());
     }
 
-    private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset now)
+    private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset now, TimeSpan? lifetime = null)
     {
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, true));
@@ -126,16 +131,11 @@ public sealed class CertificateAuthority
         serial[0] &= 0x7f; // A serial number must be positive.
         using var key = _certificate.GetECDsaPrivateKey()!;
         return request.Create(_certificate.SubjectName, X509SignatureGenerator.CreateForECDsa(key),
-            now - Backdate, Earlier(now + LeafLifetime, _certificate.NotAfter), serial);
+            now - Backdate, Earlier(now + (lifetime ?? LeafLifetime), _certificate.NotAfter), serial);
     }
 
-    private static X500DistinguishedName SubjectOf(string user, string group)
-    {
-        var subject = new X500DistinguishedNameBuilder();
-        subject.AddOrganizationName(group);
-        subject.AddCommonName(user);
-        return subject.Build();
-    }
+    private static X500DistinguishedName SubjectOf(string user, string group) =>
+        new CertificateSubject(user, [group]).ToName();
 
     private static DateTimeOffset Earlier(DateTimeOffset left, DateTimeOffset right) => left < right ? left : right;
 }

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Pki;
@@ -19,17 +17,7 @@ public sealed class NodeAuthority(CertificateAuthority authority, TimeProvider t
 
     public string IssueNode(NodeScope scope, string certificateRequestPem)
     {
-        CertificateRequest request;
-        try
-        {
-            // Verifies the CSR's self-signature, which proves possession of the private key.
-            request = CertificateRequest.LoadSigningRequestPem(certificateRequestPem, HashAlgorithmName.SHA256);
-        }
-        catch (Exception broken) when (broken is CryptographicException or ArgumentException or NotSupportedException)
-        {
-            throw new FormatException($"not a PEM certificate request: {broken.Message}", broken);
-        }
-
+        var request = ClientCertificateSigner.Parse(certificateRequestPem);
         using var key = request.PublicKey.GetECDsaPublicKey();
         if (key is not { KeySize: 256 }) throw new FormatException("its key is not an ECDSA key on the curve P-256");
         return authority.SignClient(scope.UserName, Caller.Nodes, request.PublicKey, time.GetUtcNow());

@@ -37,6 +37,7 @@ internal static class CommandTree
         root.Add(WatchCommand.Create(terminal));
         root.Add(DashboardCommand.Create(terminal));
         root.Add(TokenCommand.Create(terminal));
+        root.Add(UserCommand.Create(terminal));
         root.Add(MemberCommand.Create(terminal));
         root.Add(MoveLeaderCommand.Create(terminal));
         root.Add(SnapshotCommand.Create(terminal));

@@ -42,7 +42,13 @@ internal sealed class ServerHost : IAsyncDisposable
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
         var controllers = new ControllerRuntime(
             api.Client,
-            new ControllerOptions { CaCertificate = identity.AuthorityPem, Nodes = nodes },
+            new ControllerOptions
+            {
+                CaCertificate = identity.AuthorityPem,
+                Nodes = nodes,
+                IssueSecretToken = api.Tokens.IssueForSecretAsync,
+                SignCertificate = identity.Signer.Sign,
+            },
             logger: log,
             others: [context => new SchedulingLoop(context), NewPluginHost]);
         _gc = Task.WhenAll(
@@ -203,6 +209,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 ClientAuthority = identity.Authority,
                 AuthorityPem = identity.AuthorityPem,
                 Nodes = identity.Nodes,
+                TokenKeys = identity.TokenKeys,
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
                 Ranges = settings.Ranges,

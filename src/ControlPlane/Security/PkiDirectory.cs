@@ -50,6 +50,12 @@ internal sealed class PkiDirectory
     /// <summary>Authenticates dashboard users.</summary>
     public DashboardLogin Dashboard { get; }
 
+    /// <summary>The secrets of the token signing keys, newest first (ADR 87).</summary>
+    public IReadOnlyList<byte[]> TokenKeys => [_authority.DeriveKey("controlplane token signing key 1")];
+
+    /// <summary>Signs approved CertificateSigningRequests.</summary>
+    public ClientCertificateSigner Signer => new(_authority, _time);
+
     public string AuthorityPem => _authority.CertificatePem;
 
     public X509Certificate2 Authority => X509Certificate2.CreateFromPem(_authority.CertificatePem);

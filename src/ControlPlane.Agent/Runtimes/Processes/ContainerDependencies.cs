@@ -21,6 +21,12 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
     public async Task<(Dictionary<string, string> Environment, List<BindMount> Mounts)> ResolveAsync(
         Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
     {
+        if (reader.Tokens is not null && TokenVolumes.IsWantedBy(pod, container)
+            && (image is not null || CanMountTokenOnHost(pod)))
+        {
+            (pod, container) = TokenVolumes.AddDefault(pod, container);
+        }
+
         var sources = new Dictionary<SourceName, SourceData?>();
         var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), image is not null || Sandbox.IsPossible);
         var mounted = volumes.VolumesOf(container).ToList();
@@ -39,7 +45,8 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
             {
                 { HostPath: { } host } => HostPaths.Prepare(volume.Name, host),
                 { EmptyDir: not null } => volumes.CreateEmptyDir(volume),
-                _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources),
+                _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources,
+                    (await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken)).Files),
                 _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
                     await ClaimDirectoryAsync(pod, claim, node.Name, cancellationToken),
                 _ => throw new CannotRunException($"volume {volume.Name} has an unsupported type; supported types: "
@@ -49,6 +56,24 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
         }
 
         return (environment, volumes.Bind(container, paths, environment));
+    }
+
+    private static bool CanMountTokenOnHost(Pod pod)
+    {
+        if (!Sandbox.IsPossible) return false;
+        try
+        {
+            // Never removed, unlike other mount points: the pods of all agents on this host share it.
+            Directory.CreateDirectory(TokenVolumes.MountPath);
+            return true;
+        }
+        catch (Exception denied) when (denied is IOException or UnauthorizedAccessException)
+        {
+            // The sandbox would have to shadow /run, which hides sockets that are created later. That is justified only
+            // for a pod that shows an interest in its token.
+            return pod.Spec.AutomountServiceAccountToken == true
+                || pod.Spec.ServiceAccountName is not (null or "default");
+        }
     }
 
     private async Task<string> ClaimDirectoryAsync(

@@ -21,6 +21,9 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
     // The errors of the previous round, so that each is recorded as an event only once.
     private HashSet<(string Pod, string Message)> _reported = [];
 
+    // When each default token volume next changes. Nearly every pod has one, so it is not compared until then.
+    private Dictionary<string, DateTimeOffset> _refreshAt = [];
+
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -42,11 +45,13 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
     private async Task<int> RefreshAsync(CancellationToken cancellationToken)
     {
         // Capture the versions before the first request, since a concurrent container start can write newer content.
+        var (now, schedule) = (time.GetUtcNow(), _refreshAt);
+        _refreshAt = [];
         var mounted = (
             from actor in pods()
             where actor.State is { IsOver: false }
             let pod = actor.Pod
-            from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected)
+            from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected).Append(TokenVolumes.Default)
             let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
             where Directory.Exists(path)
             select (pod, volume, path, AtomicWriter.VersionOf(path))).ToList();
@@ -54,20 +59,31 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         var errors = new HashSet<(string, string)>();
         foreach (var (pod, volume, path, version) in mounted)
         {
+            if (schedule.TryGetValue(path, out var due) && now < due)
+            {
+                _refreshAt[path] = due;
+                continue;
+            }
+
             var podNamespace = pod.Metadata.Namespace!;
             if (!fetched.TryGetValue(podNamespace, out var sources)) fetched[podNamespace] = sources = [];
             try
             {
                 var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
-                var files = await FilesOfAsync(pod, volume, sources, cancellationToken);
+                var tokens = await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken);
+                var files = await FilesOfAsync(pod, volume, sources, tokens.Files, cancellationToken);
                 lock (volumeLock)
                 {
-                    if (AtomicWriter.IsCurrent(path, files)) continue;
+                    if (AtomicWriter.IsCurrent(path, files))
+                    {
+                        if (ReferenceEquals(volume, TokenVolumes.Default)) _refreshAt[path] = tokens.RefreshAt;
+                        continue;
+                    }
                 }
 
                 // Read a changed object again for this pod to update its offline cache. Otherwise an outage would
                 // restore the old content.
-                files = await FilesOfAsync(pod, volume, [], cancellationToken);
+                files = await FilesOfAsync(pod, volume, [], tokens.Files, cancellationToken);
                 lock (volumeLock)
                 {
                     if (!Directory.Exists(path) || AtomicWriter.VersionOf(path) != version) continue;
@@ -92,14 +108,15 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
 
     /// <param name="sources">The objects read so far. Missing ones are read and added.</param>
     private async Task<Dictionary<string, VolumeFile>> FilesOfAsync(
-        Pod pod, Volume volume, Dictionary<SourceName, SourceData?> sources, CancellationToken cancellationToken)
+        Pod pod, Volume volume, Dictionary<SourceName, SourceData?> sources,
+        List<KeyValuePair<string, VolumeFile>> tokens, CancellationToken cancellationToken)
     {
         foreach (var name in ProjectedFiles.SourcesOf(volume).Where(name => !sources.ContainsKey(name)))
         {
             sources[name] = await reader.ReadAsync(pod, name, cancellationToken);
         }
 
-        return ProjectedFiles.Of(pod, volume, node(), sources);
+        return ProjectedFiles.Of(pod, volume, node(), sources, tokens);
     }
 
     private void Report(Pod pod, string message) => journal.RecordEvent(

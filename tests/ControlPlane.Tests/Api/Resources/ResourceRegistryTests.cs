@@ -54,8 +54,7 @@ public sealed class ResourceRegistryTests
     public void A_kind_or_subresource_without_a_row_is_not_offered()
     {
         Assert.False(Registry.TryFind("", "v1", "componentstatuses", out _));
-        Assert.True(Registry.TryFind("", "v1", "serviceaccounts", out var accounts));
-        Assert.False(accounts.HasSubresource("token"));
+        Assert.False(new KindRow("v1/serviceaccounts").Resource.HasSubresource("token"));
     }
 
     [Fact]

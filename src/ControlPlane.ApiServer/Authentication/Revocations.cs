@@ -1,0 +1,110 @@
+using System.Collections.Concurrent;
+using ControlPlane.Replica;
+
+namespace ControlPlane.ApiServer.Authentication;
+
+/// <summary>
+/// Detects that an identity was revoked, which is when its user, its ServiceAccount or the object that its token is
+/// bound to is deleted. Thread-safe.
+/// </summary>
+public sealed class Revocations(IReplicatedStore store, TimeProvider time)
+{
+    // The pause between two checks of all watchers. It keeps them below about 2 % of a core under constant writes.
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(50);
+
+    private readonly ConcurrentDictionary<Watcher, bool> _watchers = new();
+    private readonly TaskCompletionSource _firstWatcher = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Returns whether a caller who once authenticated has since been revoked.</summary>
+    /// <exception cref="StoreUnavailableException">The result needs a quorum, and there is none.</exception>
+    public ValueTask<bool> IsRevokedAsync(Caller caller, CancellationToken cancellationToken) =>
+        caller.Credential.Length == 0
+            ? new(false) : IsRevokedAsync(Credential.Parse(caller.Credential), cancellationToken);
+
+    /// <summary>
+    /// Calls <paramref name="onRevoked"/> once, on any thread, when the caller is revoked, or immediately if it already
+    /// is. Call <see cref="IsRevokedAsync(Caller, CancellationToken)"/> first, so that this server has caught up with
+    /// the identity's creation. The callback must not block or throw.
+    /// </summary>
+    /// <returns>Stops watching; no callback runs afterwards. Null if the caller cannot be revoked.</returns>
+    public IDisposable? Watch(Caller caller, Action onRevoked) =>
+        caller.Credential.Length == 0 ? null : Watch(Credential.Parse(caller.Credential), onRevoked);
+
+    internal ValueTask<bool> IsRevokedAsync(Credential credential, CancellationToken cancellationToken)
+    {
+        if (credential.IsRevoked) return new(true);
+
+        // A user's requests always take a linearizable read, so that no server accepts one after `user revoke` has
+        // returned. For the far more frequent ServiceAccounts, only a miss is confirmed: this server may lag.
+        return !credential.IsOfUser && credential.IsValidIn(store.Latest, time)
+            ? new(false) : ConfirmAsync(credential, cancellationToken);
+    }
+
+    internal IDisposable Watch(Credential credential, Action onRevoked)
+    {
+        var watcher = new Watcher(this, credential, onRevoked);
+        _watchers[watcher] = true;
+        _firstWatcher.TrySetResult();
+        Check(watcher);
+        return watcher;
+    }
+
+    /// <summary>Notifies watchers until canceled.</summary>
+    internal async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await _firstWatcher.Task.WaitAsync(cancellationToken);
+            while (true)
+            {
+                var (revision, count) = (store.Latest.Revision, 0);
+                foreach (var (watcher, _) in _watchers)
+                {
+                    Check(watcher);
+                    count++;
+                }
+
+                await Task.Delay(PauseMin + (PausePerWatcher * count), cancellationToken);
+                await store.WaitForChangeAsync(revision, cancellationToken);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // The server is stopping, which closes all streams.
+        }
+    }
+
+    private async ValueTask<bool> ConfirmAsync(Credential credential, CancellationToken cancellationToken)
+    {
+        if (credential.IsValidIn(await store.ReadAsync(cancellationToken), time)) return false;
+        credential.IsRevoked = true;
+        return true;
+    }
+
+    private void Check(Watcher watcher)
+    {
+        if (!watcher.Credential.IsValidIn(store.Latest, time)) watcher.Notify();
+    }
+
+    private sealed class Watcher(Revocations owner, Credential credential, Action onRevoked) : IDisposable
+    {
+        // Held during the callback, because Kestrel reuses a request's objects once it has disposed the watcher.
+        private readonly Lock _gate = new();
+
+        public Credential Credential => credential;
+
+        public void Notify()
+        {
+            lock (_gate)
+            {
+                if (owner._watchers.TryRemove(this, out _)) onRevoked();
+            }
+        }
+
+        public void Dispose()
+        {
+            lock (_gate) owner._watchers.TryRemove(this, out _);
+        }
+    }
+}
