@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Admission.PodSecurity;
+using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.ApiServer.Pki;
 
 namespace ControlPlane.ApiServer.Pipeline;
@@ -17,12 +19,17 @@ internal static class AdmissionPlugins
         new KindAdmission(pipeline.Context),
         new LimitRangeAdmission(pipeline.Context.Values),
         new SigningRequestAdmission(pipeline.Authorizer),
+        new PodSecurityAdmission(),
+        new SecurityLabelAdmission(pipeline.Context.Values),
+        new QueueAssignmentAdmission(pipeline.Authorizer),
+        new PluginSecretAdmission(),
 
         // Policies and webhooks belong here: after the built-in checks, and before anything is allocated or charged.
 
         new ServiceAdmission(),
         new NodeAdmission(),
         new DefinitionNameAdmission(pipeline.Context),
+        new QueueLimitAdmission(pipeline.Context.Values),
         new QuotaAdmission(pipeline.Context),
     ];
 }

@@ -1,0 +1,80 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Admission.PodSecurity;
+
+/// <summary>
+/// Enforces the Pod Security Standard that a namespace's labels select, and warns about workloads whose pods would
+/// violate it. From the baseline level on, a pod also cannot run as host processes (ADR 92).
+/// </summary>
+internal sealed class PodSecurityAdmission : AdmissionPlugin
+{
+    public override bool Handles(in AdmissionTarget target) => target.Resource == Pod.Resource
+        ? target.Operation is AdmissionOperation.Create or AdmissionOperation.Update && target.Subresource != "eviction"
+        : target.WritesObject && TemplatePathOf(target) is not null;
+
+    // A status patch without its spec still passes Mutate, and the other fast paths cannot change annotations.
+    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
+
+    // Agents obey this annotation whatever their default runtime is, so it rules out the fallback to host processes.
+    public override void Mutate(AdmissionRequest request)
+    {
+        if (request.Resource != Pod.Resource || RuntimeOf(request.Object) == "images") return;
+        var (before, after) = (RuntimeOf(request.OldObject), RuntimeOf(request.Object));
+        if (!request.Target.CreatesObject && before == after) return;
+        var policy = SecurityPolicy.Of(request.NamespaceRecord).Enforce;
+        if (policy.IsPrivileged) return;
+        if (after == "")
+        {
+            request.Object!.Metadata().ObjectOrNew("annotations")[RuntimeLabels.Runtime] = "images";
+        }
+        else if (!request.Target.CreatesObject)
+        {
+            throw Violates(request, policy,
+                [new("host processes", $"the annotation {RuntimeLabels.Runtime} can only be set to \"images\"")]);
+        }
+    }
+
+    public override void Validate(AdmissionRequest request)
+    {
+        if (request.Subresource is not (null or "ephemeralcontainers")) return;
+        var (enforce, warn) = SecurityPolicy.Of(request.NamespaceRecord);
+        if (enforce.IsPrivileged && warn.IsPrivileged) return;
+        var pod = request.Object!;
+        if (request.Resource != Pod.Resource) pod = pod.Object(TemplatePathOf(request.Target)!) ?? [];
+        // A pod that predates the level can still be relabeled and lose its finalizers, but cannot run new code.
+        else if (request.OldObject is { } old && ImagesOf(old).SequenceEqual(ImagesOf(pod))) return;
+        else if (PodSecurityChecks.Evaluate(pod, enforce) is { Count: > 0 } violations)
+        {
+            throw Violates(request, enforce, violations);
+        }
+
+        if (PodSecurityChecks.Evaluate(pod, warn) is { Count: > 0 } findings)
+        {
+            request.Warnings.Add($"would violate PodSecurity \"{warn}\": {string.Join(", ", findings)}");
+        }
+    }
+
+    private static string RuntimeOf(JsonObject? pod) => pod.Text("metadata", "annotations", RuntimeLabels.Runtime);
+
+    private static IEnumerable<string> ImagesOf(JsonObject pod) =>
+        ((string[])["initContainers", "containers", "ephemeralContainers"])
+            .SelectMany(list => pod.Items("spec", list)).Select(container => container.Text("image"));
+
+    private static string[]? TemplatePathOf(in AdmissionTarget target) => target.Resource.QualifiedName switch
+    {
+        "podtemplates" => ["template"],
+        "cronjobs.batch" => ["spec", "jobTemplate", "spec", "template"],
+        "replicationcontrollers" or "replicasets.apps" or "deployments.apps" or "statefulsets.apps"
+            or "daemonsets.apps" or "jobs.batch" => ["spec", "template"],
+        _ => null,
+    };
+
+    private static ApiException Violates(
+        AdmissionRequest request, SecurityPolicy policy, List<SecurityViolation> violations) => ApiErrors.Forbidden(
+        Pod.Resource, request.Name, $"violates PodSecurity \"{policy}\": {string.Join(", ", violations)}");
+}

@@ -1,0 +1,31 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Admission.Tenancy;
+
+/// <summary>
+/// Reserves the Secrets that store plug-ins for <c>system:masters</c>, whatever a role grants. Their content is code
+/// that runs on the servers.
+/// </summary>
+internal sealed class PluginSecretAdmission : AdmissionPlugin
+{
+    public override bool Handles(in AdmissionTarget target) => target.Resource == Secret.Resource;
+
+    public override void Validate(AdmissionRequest request)
+    {
+        if (request.Namespace != "kube-system" || request.Caller.IsIn(Caller.Masters)) return;
+        // The leader finds a plug-in by its type, and reads its chunks by name.
+        if (request.Name.StartsWith("plugin.", StringComparison.Ordinal)
+            || HasPluginType(request.Object) || HasPluginType(request.OldObject))
+        {
+            throw ApiErrors.Forbidden(Secret.Resource, request.Name, "Secrets in kube-system named plugin.* or of type "
+                + $"controlplane.dev/plugin hold code that runs on the servers; only {Caller.Masters} may write them");
+        }
+    }
+
+    private static bool HasPluginType(JsonObject? secret) =>
+        secret.Text("type").StartsWith("controlplane.dev/plugin", StringComparison.Ordinal);
+}

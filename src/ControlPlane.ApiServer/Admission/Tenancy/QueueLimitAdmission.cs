@@ -1,0 +1,120 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Admission.Tenancy;
+
+/// <summary>
+/// Applies queue limits to the two writes that take capacity without the scheduler: creating a pod with
+/// <c>spec.nodeName</c>, and resizing a bound pod.
+/// </summary>
+/// <remarks>
+/// It counts the queue's bound pods in the store, which is affordable because both writes are rare. A round that the
+/// scheduler commits at the same moment is not counted.
+/// </remarks>
+internal sealed class QueueLimitAdmission(StoredValueValidator values) : AdmissionPlugin
+{
+    private const string Gpu = "nvidia.com/gpu";
+
+    public override bool Handles(in AdmissionTarget target) =>
+        target.Resource == Pod.Resource && (target.CreatesObject || target.Subresource == "resize");
+
+    public override void Commit(AdmissionRequest request)
+    {
+        if (request.Object.Text("spec", "nodeName").Length == 0 || request.NamespaceRecord is not { } home) return;
+        var queues = values.All<Queue>(request.View, null).ToDictionary(found => found.Object.Metadata.Name);
+        foreach (var name in AncestryOf(QueueOf(home)))
+        {
+            var (record, queue) = queues[name];
+            if (LimitOf(queue.Spec) is not { Count: > 0 } limit) continue;
+            var used = UsageOf(request.View, other => AncestryOf(QueueOf(other)).Contains(name));
+            RequireWithinLimit(request, name, limit, used);
+            // Concurrent writes that counted the same pods conflict on the queue.
+            request.Include(Replacement.Touching(record));
+            request.LockKey = "/queues";
+        }
+
+        // The queue and its parents. Guards against a cycle, which the etcd port could introduce.
+        IEnumerable<string> AncestryOf(string? name)
+        {
+            for (var seen = new HashSet<string>(); name is not null && queues.ContainsKey(name) && seen.Add(name);)
+            {
+                yield return name;
+                name = queues[name].Object.Spec.Parent;
+            }
+        }
+    }
+
+    private static void RequireWithinLimit(
+        AdmissionRequest request, string queue, Dictionary<string, Quantity> limit, Dictionary<string, Quantity> used)
+    {
+        var (before, after) = (DemandOf(request.OldObject), DemandOf(request.Object));
+        foreach (var (resource, max) in limit)
+        {
+            var increase = after.GetValueOrDefault(resource) - before.GetValueOrDefault(resource);
+            if (increase <= Quantity.Zero || used.GetValueOrDefault(resource) + increase <= max) continue;
+            throw ApiErrors.Forbidden(Pod.Resource, request.Name,
+                $"queue \"{queue}\" has a limit of {resource}: {max}. It uses {used.GetValueOrDefault(resource)}, and "
+                    + $"the pod requests {increase} more. Request less"
+                    + (request.OldObject is null ? ", or omit spec.nodeName so that the pod can wait" : ""));
+        }
+    }
+
+    private Dictionary<string, Quantity> UsageOf(StoreView view, Func<Record, bool> isInQueue)
+    {
+        var used = new Dictionary<string, Quantity>();
+        var pods = values.All<Namespace>(view, null).Where(found => isInQueue(found.Record))
+            .SelectMany(found => values.All<Pod>(view, found.Object.Metadata.Name)).Select(found => found.Object)
+            .Where(
+                pod => !string.IsNullOrEmpty(pod.Spec.NodeName) && pod.Status.Phase is not ("Succeeded" or "Failed"));
+        foreach (var (resource, amount) in pods.SelectMany(DemandOf))
+        {
+            used[resource] = used.GetValueOrDefault(resource) + amount;
+        }
+
+        return used;
+    }
+
+    private static string QueueOf(Record @namespace) =>
+        MetadataReader.Labels(@namespace.Value.Span)?.GetValueOrDefault(Queue.NamespaceLabel) is { Length: > 0 } name
+            ? name : Queue.DefaultName;
+
+    // A queue that does not borrow is limited to its guarantee.
+    private static Dictionary<string, Quantity> LimitOf(QueueSpec spec)
+    {
+        var limit = new Dictionary<string, Quantity>();
+        foreach (var amounts in new[] { spec.Limit, spec.Borrowing == false ? spec.Guarantee : null })
+        {
+            foreach (var (resource, text) in amounts ?? new Dictionary<string, string>())
+            {
+                if (Quantity.TryParse(text, out var amount)) limit[resource] = amount;
+            }
+        }
+
+        return limit;
+    }
+
+    private static SortedDictionary<string, Quantity> DemandOf(JsonObject? pod) =>
+        pod is null ? [] : DemandOf(pod.Deserialize(Pod.TypeInfo)!);
+
+    private static SortedDictionary<string, Quantity> DemandOf(Pod pod)
+    {
+        var demand = PodTotals.Requests(pod.Spec);
+        demand["pods"] = Quantity.FromValue(1);
+        if (demand.Remove(Pod.GpuPartResource, out var thousandths))
+        {
+            demand[Gpu] = demand.GetValueOrDefault(Gpu) + Quantity.FromMilli(thousandths.Value);
+        }
+
+        return demand;
+    }
+}

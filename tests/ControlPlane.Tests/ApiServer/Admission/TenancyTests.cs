@@ -1,0 +1,94 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Tests.ApiServer.Writes;
+
+namespace ControlPlane.Tests.ApiServer.Admission;
+
+public sealed class TenancyTests
+{
+    private static readonly Caller Alice = new("alice", [Caller.Authenticated]);
+    private static readonly ResourceKey Default = new(Namespace.Resource, null, "default");
+
+    [Theory]
+    [InlineData(null, "production")]
+    [InlineData("status", "production")]
+    [InlineData("finalize", "production")]
+    [InlineData(null, "null")]
+    public async Task Only_an_administrator_moves_a_namespace_to_another_queue(string? subresource, string queue)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.PatchAsync(Default, InQueue("team"));
+        await api.PatchAsync(Default, "metadata: {labels: {other: x}}", TestPipeline.Request(Alice), subresource);
+        var error = await Assert.ThrowsAsync<ApiException>(
+            () => api.PatchAsync(Default, InQueue(queue), TestPipeline.Request(Alice), subresource));
+        Assert.Contains("cannot change the label controlplane.dev/queue", error.Message);
+        await Assert.ThrowsAsync<ApiException>(
+            () => api.CreateAsync(Namespace.Resource, "new", InQueue("production"), TestPipeline.Request(Alice)));
+        await api.CreateAsync(Namespace.Resource, "new", "spec: {}", TestPipeline.Request(Alice));
+    }
+
+    [Theory]
+    [InlineData("limit: {cpu: 5}")]
+    [InlineData("guarantee: {cpu: 5}, borrowing: false")]
+    [InlineData("limit: {pods: 5}")]
+    public async Task Concurrent_pods_with_a_node_name_stay_within_the_limit_of_a_parent_queue(string limit)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Queue.Resource, "parent", $"spec: {{{limit}}}");
+        await api.CreateAsync(Queue.Resource, "team", "spec: {parent: parent}");
+        await api.CreateAsync(Namespace.Resource, "sibling", InQueue("parent"));
+        await api.PatchAsync(Default, InQueue("team"));
+        await api.CreateAsync(Pod.Resource, "other", $"metadata: {{namespace: sibling}}, {PodOn("n1", 1)}");
+        await api.CreateAsync(Pod.Resource, "pending", PodOn("", 100));
+        var errors = await Task.WhenAll(Enumerable.Range(0, 20).Select(i => Task.Run(
+            async () =>
+                await Xunit.Record.ExceptionAsync(() => api.CreateAsync(Pod.Resource, $"p{i}", PodOn("n1", 1))))));
+        Assert.Equal(4, errors.Count(error => error is null));
+        Assert.All(errors.OfType<Exception>(), error => Assert.Contains("queue \"parent\" has a limit", error.Message));
+    }
+
+    [Fact]
+    public async Task A_resize_stays_within_the_limit()
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Queue.Resource, "default", "spec: {limit: {cpu: 3}}");
+        var pod = await api.CreateAsync(Pod.Resource, "p", PodOn("n1", 1));
+        await ResizeAsync(3);
+        var error = await Assert.ThrowsAsync<ApiException>(() => ResizeAsync(4));
+        Assert.Contains("limit of cpu: 3. It uses 3, and the pod requests 1 more", error.Message);
+
+        Task ResizeAsync(int cpu) => api.Pipeline.PatchAsync(pod.Key, "resize", PatchKind.StrategicMerge,
+            TestPipeline.Parse(PodOn("n1", cpu)), TestPipeline.Request(), default);
+    }
+
+    [Theory]
+    [InlineData("plugin.website.0a.0", "Opaque")]
+    [InlineData("innocent", "controlplane.dev/plugin")]
+    public async Task Only_system_masters_writes_the_Secrets_of_plug_ins(string name, string type)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        var body = $"metadata: {{namespace: kube-system}}, type: {type}";
+        await RejectedAsync(api.CreateAsync(Secret.Resource, name, body, TestPipeline.Request(Alice)));
+        var secret = await api.CreateAsync(Secret.Resource, name, body);
+        await RejectedAsync(api.PatchAsync(secret.Key, "stringData: {piece: x}", TestPipeline.Request(Alice)));
+        await RejectedAsync(
+            api.Pipeline.DeleteAsync(secret.Key, new(Alice, null, null, null, null, false, []), default));
+        await api.CreateAsync(Secret.Resource, "other", "metadata: {namespace: kube-system}",
+            TestPipeline.Request(Alice));
+
+        static async Task RejectedAsync(Task write) =>
+            Assert.Contains("only system:masters", (await Assert.ThrowsAsync<ApiException>(() => write)).Message);
+    }
+
+    private static string InQueue(string queue) => $"metadata: {{labels: {{controlplane.dev/queue: {queue}}}}}";
+
+    private static string PodOn(string node, int cpu) =>
+        $"spec: {{nodeName: '{node}', containers: [{{name: c, image: i, resources: {{requests: {{cpu: {cpu}}}}}}}]}}";
+}
