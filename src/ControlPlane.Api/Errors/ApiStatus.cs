@@ -65,7 +65,8 @@ public sealed record ApiStatusDetails(
             var causes = new JsonArray();
             foreach (var cause in Causes)
             {
-                var shown = new JsonObject { ["reason"] = cause.Reason, ["message"] = cause.Message };
+                var shown = new JsonObject { ["message"] = cause.Message };
+                if (cause.Reason.Length > 0) shown.Insert(0, "reason", cause.Reason);
                 if (cause.Field.Length > 0) shown["field"] = cause.Field;
                 causes.Add(shown);
             }

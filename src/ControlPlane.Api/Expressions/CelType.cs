@@ -32,6 +32,11 @@ internal enum CelKind
     Url,
     Format,
     Version,
+    Authorizer,
+    PathCheck,
+    GroupCheck,
+    ResourceCheck,
+    Decision,
 }
 
 /// <summary>A CEL type. Immutable.</summary>
@@ -56,6 +61,11 @@ internal sealed class CelType
         ["url"] = new(CelKind.Url),
         ["format"] = new(CelKind.Format),
         ["semver"] = new(CelKind.Version),
+        ["authorization.Authorizer"] = new(CelKind.Authorizer),
+        ["authorization.PathCheck"] = new(CelKind.PathCheck),
+        ["authorization.GroupCheck"] = new(CelKind.GroupCheck),
+        ["authorization.ResourceCheck"] = new(CelKind.ResourceCheck),
+        ["authorization.Decision"] = new(CelKind.Decision),
     }.ToFrozenDictionary();
 
     private CelType(CelKind kind) => Kind = kind;

@@ -90,6 +90,13 @@ internal sealed class Compiler
             return new(Evaluators.Constant(type), CelType.Of(CelKind.Type));
         }
 
+        // A variable can have a dotted name, such as authorizer.requestResource.
+        if (field is { IsOptional: false, Operand: NameSyntax prefix }
+            && _variables.Exists(variable => variable.Name == $"{prefix.Name}.{field.Name}"))
+        {
+            return CompileName(prefix with { Name = $"{prefix.Name}.{field.Name}" });
+        }
+
         if (Compile(field.Operand) is not { } owner || FindField(field, owner.Type) is not { } found) return null;
         var isOptional = field.IsOptional || owner.Type.Kind == CelKind.Optional;
         return new(Evaluators.Field(owner.Code, found.Name, field.IsOptional),

@@ -10,7 +10,7 @@ internal static class FunctionTable
     {
         OperatorFunctions.All, ConversionFunctions.All, StringFunctions.All, PatternFunctions.All, ListFunctions.All,
         TimeFunctions.All, QuantityFunctions.All, NetworkFunctions.All, OptionalFunctions.All,
-        FormatFunctions.All, VersionFunctions.All,
+        FormatFunctions.All, VersionFunctions.All, AuthorizerFunctions.All,
     }.SelectMany(functions => functions).GroupBy(KeyOf).ToFrozenDictionary(
         overloads => overloads.Key, overloads => overloads.ToImmutableArray());
 

@@ -29,6 +29,7 @@ internal static class Values
         WebUrl => CelKind.Url,
         NamedFormat => CelKind.Format,
         SemanticVersion => CelKind.Version,
+        AuthorizerValue step => step.Kind,
         _ => CelKind.Type,
     };
 

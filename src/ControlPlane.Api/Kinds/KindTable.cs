@@ -1,6 +1,8 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using ControlPlane.Api.Definitions;
+using ControlPlane.Api.Kinds.AdmissionRegistration;
+using ControlPlane.Api.Kinds.ApiServices;
 using ControlPlane.Api.Kinds.CertificateSigningRequests;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ControllerRevisions;
@@ -75,6 +77,15 @@ public static class KindTable
         new("v1/secrets", typeof(Secret), new SecretRules()),
         new("v1/serviceaccounts", typeof(ServiceAccount), new ServiceAccountRules(), "token"),
         new("v1/services", typeof(Service), new ServiceRules(), "proxy", "status"),
+
+        new("admissionregistration.k8s.io/v1/mutatingwebhookconfigurations", null,
+            new WebhookConfigurationRules(isMutating: true)),
+        new("admissionregistration.k8s.io/v1/validatingadmissionpolicies", null, new AdmissionPolicyRules(), "status"),
+        new("admissionregistration.k8s.io/v1/validatingadmissionpolicybindings", null,
+            new AdmissionPolicyBindingRules()),
+        new("admissionregistration.k8s.io/v1/validatingwebhookconfigurations", null,
+            new WebhookConfigurationRules(isMutating: false)),
+        new("apiregistration.k8s.io/v1/apiservices", null, new ApiServiceRules(), "status"),
 
         new("apiextensions.k8s.io/v1/customresourcedefinitions", typeof(CustomResourceDefinition),
             new CustomResourceDefinitionRules(), "status"),

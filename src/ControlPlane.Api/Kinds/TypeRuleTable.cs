@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.AdmissionRegistration;
 using ControlPlane.Api.Kinds.Devices;
 using ControlPlane.Api.Kinds.FlowControl;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -19,7 +20,7 @@ internal static class TypeRuleTable
         .. SharedTypeRules.All, .. PodSpecValidation.All, .. ContainerValidation.All, .. EnvironmentValidation.All,
         .. ProbeValidation.All, .. ResourceValidation.All, .. SecurityValidation.All, .. PlacementValidation.All,
         .. VolumeValidation.All, .. VolumePluginValidation.All, .. VolumeChecks.All, .. DeviceValidation.All,
-        .. FlowControlValidation.All,
+        .. FlowControlValidation.All, .. MatchValidation.All,
     ]).ToFrozenDictionary(
         rule => (rule.Type.StartsWith("meta.", StringComparison.Ordinal)
             ? "io.k8s.apimachinery.pkg.apis."

@@ -1,6 +1,7 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
@@ -27,6 +28,9 @@ internal sealed record PipelineContext(
 
     /// <summary>Invalidates the server's <see cref="StoreCache{T}"/> instances.</summary>
     public ChangeTracker Changes { get; } = new();
+
+    /// <summary>Calls webhooks and aggregated APIs.</summary>
+    public BackendClient Backends { get; } = new(Time);
 
     /// <summary>The current time, truncated to whole seconds like object timestamps.</summary>
     public DateTimeOffset Now

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.IO.Compression;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Http;
@@ -6,19 +7,23 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.ApiServer.Discovery;
 
 /// <summary>Serves discovery and OpenAPI: <c>/version</c>, <c>/api…</c>, <c>/apis…</c> and <c>/openapi…</c>.</summary>
-internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<string> address)
+/// <param name="remote">Returns the aggregated APIs.</param>
+internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<ImmutableArray<RemoteApi>> remote, Func<string> address)
 {
     private const int GzipThresholdBytes = 16 * 1024;
 
-    // Rebuilt when a CRD changes the served resources.
-    private volatile DiscoveryPages _pages = new(kinds.BuiltIn, address);
+    // Rebuilt when a CRD or an APIService changes the served resources.
+    private volatile DiscoveryPages _pages = new(kinds.BuiltIn, [], address);
 
     /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
-        var registry = kinds.Latest;
-        var pages = _pages;
-        if (!ReferenceEquals(pages.Registry, registry)) _pages = pages = new(registry, address);
+        var (registry, apis, pages) = (kinds.Latest, remote(), _pages);
+        if (!ReferenceEquals(pages.Registry, registry) || !pages.Remote.SequenceEqual(apis))
+        {
+            _pages = pages = new(registry, apis, address);
+        }
+
         if (pages.Find(http.Request, path.Length > 1 ? path.TrimEnd('/') : path) is not { } page) return false;
         http.Request.RequireGet();
         if (page.RedirectTo is { } target)

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
@@ -12,7 +13,7 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.ApiServer.Discovery;
 
 /// <summary>The discovery and OpenAPI documents of one registry, built lazily and cached.</summary>
-internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> address)
+internal sealed class DiscoveryPages(ResourceRegistry registry, ImmutableArray<RemoteApi> remote, Func<string> address)
 {
     // Built-in schemas depend only on the build, so the module ID serves as their hash and no document has to be built
     // to compute it.
@@ -23,6 +24,8 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
 
     public ResourceRegistry Registry => registry;
 
+    public ImmutableArray<RemoteApi> Remote => remote;
+
     /// <summary>Returns the document at a path, or null if there is none.</summary>
     public DiscoveryPage? Find(HttpRequest request, string path)
     {
@@ -31,7 +34,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
             case "/version":
                 return Json(path, DiscoveryDocuments.Version);
             case "/":
-                return Json(path, () => DiscoveryDocuments.Paths(registry));
+                return Json(path, () => RemoteDiscovery.AddToPaths(DiscoveryDocuments.Paths(registry), remote));
             case "/api" or "/apis":
                 return Aggregated(request, path)
                     ?? Json(
@@ -39,7 +42,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
                         () =>
                             path == "/api"
                                 ? DiscoveryDocuments.CoreVersions(address())
-                                : DiscoveryDocuments.Groups(registry));
+                                : RemoteDiscovery.AddToGroups(DiscoveryDocuments.Groups(registry), remote));
             case "/openapi/v2":
                 return WantsProtobuf(request)
                     ? Cached(
@@ -58,7 +61,8 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
         return path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
         {
             ["api", var version] => Optional(path, () => DiscoveryDocuments.Resources(registry, "", version)),
-            ["apis", var group] => Optional(path, () => DiscoveryDocuments.Group(registry, group)),
+            ["apis", var group] => Optional(
+                path, () => RemoteDiscovery.AddToGroup(DiscoveryDocuments.Group(registry, group), group, remote)),
             ["apis", var group, var version] =>
                 Optional(path, () => DiscoveryDocuments.Resources(registry, group, version)),
             _ => null,
@@ -83,8 +87,8 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
                 continue;
             }
 
-            return Json(
-                $"{path}?{version}", () => DiscoveryDocuments.Aggregated(registry, path == "/api", version)) with
+            return Json($"{path}?{version}", () => RemoteDiscovery.AddToAggregated(
+                DiscoveryDocuments.Aggregated(registry, path == "/api", version), path == "/api" ? [] : remote)) with
             {
                 ContentType = $"application/json;g=apidiscovery.k8s.io;v={version};as=APIGroupDiscoveryList",
             };
@@ -102,7 +106,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
             paths[path] = new JsonObject { ["serverRelativeURL"] = $"/openapi/v3/{path}?hash={HashOf(path)}" };
         }
 
-        return new JsonObject { ["paths"] = paths };
+        return RemoteDiscovery.AddToSchemaIndex(new JsonObject { ["paths"] = paths }, remote);
     }
 
     // Schemas of custom resources also depend on their CRDs.

@@ -6,8 +6,10 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Agents;
+using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Filters;
@@ -47,6 +49,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private readonly CancellationTokenSource _stopping;
     private readonly Task _bootstrap;
     private readonly Task _revocations;
+    private readonly Task _availability;
     private readonly ExecEndpoint _exec;
     private bool _isStopped;
 
@@ -58,6 +61,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         IPodLogs logs,
         AgentSessions sessions,
         IdentityServices identities,
+        Aggregator aggregator,
         IReadOnlyList<Uri> addresses)
     {
         _app = app;
@@ -70,6 +74,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         Logs = logs;
         (Tokens, Revocations) = (identities.Issuer, identities.Revocations);
         _revocations = Revocations.RunAsync(stopping.Token);
+        _availability = aggregator.Monitor.RunAsync(bootstrap, stopping.Token);
     }
 
     public TokenIssuer Tokens { get; }
@@ -104,6 +109,8 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>Completes when the system namespaces, priority classes and server addresses are in the store.</summary>
     public Task Ready => _bootstrap;
 
+    internal BackendClient Backends => _pipeline.Context.Backends;
+
     /// <summary>
     /// Completes when the server is listening. The store may not have a leader yet; <see cref="Ready"/> waits for that.
     /// </summary>
@@ -130,9 +137,11 @@ public sealed class ApiServerHost : IAsyncDisposable
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
             var identities = new IdentityServices(
                 store, options.Tokens, options.Nodes, options.TokenKeys, options.Time);
+            var aggregator = new Aggregator(
+                pipeline, options.FrontProxy, options.AuthorityPem, logging.CreateLogger<Aggregator>(), stopping.Token);
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
-                identities, stopping.Token);
+                identities, aggregator, stopping.Token);
             app.UseWebSockets(
                 new WebSocketOptions
                 {
@@ -159,7 +168,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
                 app, pipeline, stopping, RunBootstrapAsync(bootstrap, stopping.Token), logs, sessions, identities,
-                addresses);
+                aggregator, addresses);
         }
         catch
         {
@@ -205,7 +214,11 @@ public sealed class ApiServerHost : IAsyncDisposable
         await _stopping.CancelAsync();
         await _bootstrap;
         await _revocations;
+        await _availability;
+        // A pooled connection to a pod is an open request of its agent, which would delay the drain.
+        Backends.CloseConnections();
         await _app.StopAsync(cancellationToken);
+        Backends.CloseConnections();
         await _app.DisposeAsync();
         await _pipeline.DisposeAsync();
         _stopping.Dispose();
@@ -287,6 +300,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         AgentLogs logs,
         AgentSessions sessions,
         IdentityServices identities,
+        Aggregator aggregator,
         CancellationToken stopping)
     {
         var responses = new ResponseWriter(options.Yaml, options.Time);
@@ -299,6 +313,8 @@ public sealed class ApiServerHost : IAsyncDisposable
         var logEndpoint = new LogEndpoint(logs, options.Time);
         var exec = new ExecEndpoint(sessions, stopping);
         var dialer = new PodDialer(pipeline, sessions);
+        pipeline.Context.Backends.Dialer = async (service, cancellationToken) =>
+            await dialer.DialServiceAsync(service.Namespace, service.Name, $"{service.Port}", cancellationToken);
         var ports = new PortForwardEndpoint(sessions, dialer, stopping);
         var proxy = new ProxyEndpoint(dialer, new KubeletEndpoints(pipeline, agents), stopping);
         var virtualObjects = new VirtualObjects(bodies, responses);
@@ -325,10 +341,11 @@ public sealed class ApiServerHost : IAsyncDisposable
         var router = new RequestRouter(
             origins,
             pipeline.Context.Kinds,
+            aggregator.Proxy,
             resources,
             new TokenReviewEndpoint(identities.Authenticator, virtualObjects),
             new ReportEndpoint(pipeline, bodies),
-            new DiscoveryEndpoint(pipeline.Context.Kinds, address),
+            new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, bootstrap, counters,
                 new MemberEndpoint(store, store as IMemberOperations),

@@ -7,6 +7,7 @@ using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Formats;
+using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 
@@ -31,6 +32,9 @@ public sealed record ApiServerOptions
 
     /// <summary>Served at <c>/cacerts</c>, so that an agent with a join token can pin the CA.</summary>
     public string? AuthorityPem { get; init; }
+
+    /// <summary>Authenticates this server to aggregated APIs. If null, it presents no client certificate.</summary>
+    public FrontProxyIdentity? FrontProxy { get; init; }
 
     /// <summary>Static bearer tokens and the users they authenticate.</summary>
     public IReadOnlyDictionary<string, Caller> Tokens { get; init; } = new Dictionary<string, Caller>();

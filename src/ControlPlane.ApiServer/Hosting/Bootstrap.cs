@@ -239,7 +239,8 @@ internal sealed partial class Bootstrap(
         ["description"] = "Used for system critical pods that must not be moved from their current node.",
     };
 
-    private static WriteRequest Request() => new(Caller.Server, FieldValidation.Ignore, DryRun: false, []);
+    private static WriteRequest Request() =>
+        new(Caller.Server, FieldValidation.Ignore, DryRun: false, []) { IsBootstrap = true };
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Ignoring an address range setting: {Reason}")]
     private static partial void LogRangeIgnored(ILogger logger, string reason);

@@ -2,6 +2,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Agents;
+using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Discovery;
@@ -16,6 +17,7 @@ namespace ControlPlane.ApiServer.Hosting;
 internal sealed class RequestRouter(
     CorsPolicy origins,
     ServedKinds kinds,
+    AggregationProxy aggregated,
     ResourceEndpoint resources,
     TokenReviewEndpoint tokenReviews,
     ReportEndpoint reports,
@@ -26,6 +28,13 @@ internal sealed class RequestRouter(
     /// <param name="next">Serves the live streams and the agent streams.</param>
     public Task RouteAsync(HttpContext http, RequestInfo info, Caller caller, RequestDelegate next)
     {
+        if (aggregated.Find(info) is { } service)
+        {
+            // A backend can give any request the effect of an exec.
+            origins.RequireAllowedBrowser(http);
+            return aggregated.ServeAsync(http, service, caller);
+        }
+
         if (info.IsResource)
         {
             return RequestTarget.Find(info, kinds.BuiltIn) is { } target

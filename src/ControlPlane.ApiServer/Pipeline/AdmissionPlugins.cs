@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Admission.PodSecurity;
 using ControlPlane.ApiServer.Admission.Tenancy;
+using ControlPlane.ApiServer.DynamicAdmission;
 using ControlPlane.ApiServer.Pki;
 
 namespace ControlPlane.ApiServer.Pipeline;
@@ -24,7 +25,10 @@ internal static class AdmissionPlugins
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new PluginSecretAdmission(),
 
-        // Policies and webhooks belong here: after the built-in checks, and before anything is allocated or charged.
+        // After the built-in checks, and before anything is allocated or charged.
+        new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),
+        new PolicyAdmission(pipeline.Context, pipeline.Authorizer),
+        new WebhookAdmission(pipeline.Context, pipeline.Authorizer, request => pipeline.Admission.Mutate(request)),
 
         new ServiceAdmission(),
         new NodeAdmission(),

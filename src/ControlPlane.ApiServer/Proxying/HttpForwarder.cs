@@ -24,14 +24,33 @@ internal static class HttpForwarder
         HttpContext http, Stream connection, Uri target, string prefix, CancellationToken cancellationToken)
     {
         using var invoker = new HttpMessageInvoker(HandlerOf(connection));
-        var upgrade = http.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } found ? found : null;
-        using var request = RequestOf(http, target, upgrade is not null);
+        using var request = RequestOf(http, target);
+        if (UpgradeOf(http) is null) request.Headers.ConnectionClose = true;
         using var response = await SendAsync(invoker, request, cancellationToken);
+        if (response.Headers.Location is { } location)
+        {
+            response.Headers.Remove("Location");
+            response.Headers.TryAddWithoutValidation("Location", Redirect(location));
+        }
+
+        await RespondAsync(http, response, cancellationToken);
+
+        // Rewrite redirects within the backend so that they go through the proxy.
+        string Redirect(Uri to) =>
+            to.OriginalString is ['/'] or ['/', not '/', ..] ? prefix + to.OriginalString
+            : to.IsAbsoluteUri && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)
+                ? prefix + to.PathAndQuery + to.Fragment
+                : to.OriginalString;
+    }
+
+    /// <summary>Streams a backend's response to the client.</summary>
+    public static async Task RespondAsync(
+        HttpContext http, HttpResponseMessage response, CancellationToken cancellationToken)
+    {
         CopyHeaders(response.Headers, http.Response.Headers);
         CopyHeaders(response.Content.Headers, http.Response.Headers);
-        if (response.Headers.Location is { } location) http.Response.Headers.Location = Redirect(location);
         await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
-        if (response.StatusCode == HttpStatusCode.SwitchingProtocols && upgrade is not null)
+        if (response.StatusCode == HttpStatusCode.SwitchingProtocols && UpgradeOf(http) is { } upgrade)
         {
             http.Response.Headers.Upgrade = response.Headers.Upgrade.ToString();
             await using var client = await upgrade.UpgradeAsync();
@@ -56,14 +75,10 @@ internal static class HttpForwarder
             // Aborting the connection is the only way to signal that the body is incomplete.
             http.Abort();
         }
-
-        // Rewrite redirects within the backend so that they go through the proxy.
-        string Redirect(Uri to) =>
-            to.OriginalString is ['/'] or ['/', not '/', ..] ? prefix + to.OriginalString
-            : to.IsAbsoluteUri && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)
-                ? prefix + to.PathAndQuery + to.Fragment
-                : to.OriginalString;
     }
+
+    private static IHttpUpgradeFeature? UpgradeOf(HttpContext http) =>
+        http.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } found ? found : null;
 
     private static SocketsHttpHandler HandlerOf(Stream connection)
     {
@@ -84,7 +99,8 @@ internal static class HttpForwarder
         };
     }
 
-    private static HttpRequestMessage RequestOf(HttpContext http, Uri target, bool isUpgrade)
+    /// <summary>Copies the client's request, without its credentials and hop-by-hop headers.</summary>
+    public static HttpRequestMessage RequestOf(HttpContext http, Uri target)
     {
         var request = new HttpRequestMessage(new(http.Request.Method), target);
         if (http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody == true)
@@ -108,8 +124,12 @@ internal static class HttpForwarder
             request.Content?.Headers.TryAddWithoutValidation(name, values);
         }
 
-        request.Headers.TryAddWithoutValidation("Connection", isUpgrade ? "Upgrade" : "close");
-        if (isUpgrade) request.Headers.TryAddWithoutValidation("Upgrade", http.Request.Headers.Upgrade.ToString());
+        if (UpgradeOf(http) is not null)
+        {
+            request.Headers.TryAddWithoutValidation("Connection", "Upgrade");
+            request.Headers.TryAddWithoutValidation("Upgrade", http.Request.Headers.Upgrade.ToString());
+        }
+
         request.Headers.TryAddWithoutValidation("X-Forwarded-For", $"{http.Connection.RemoteIpAddress}");
         request.Headers.TryAddWithoutValidation("X-Forwarded-Host", http.Request.Host.Value);
         request.Headers.TryAddWithoutValidation("X-Forwarded-Proto", http.Request.Scheme);

@@ -66,7 +66,7 @@ internal class Deletion(AdmissionChain admission, ResourceKey key, DeleteRequest
         _document = Context.Values.Check(key.Resource, _record) is { } whole
             ? StoredObjects.ToDocument(whole)
             : Placeholder();
-        return new(new(key.Resource, null, AdmissionOperation.Delete), options.Caller, view, options.Warnings)
+        return new DeleteDraft(key.Resource, options, view)
         {
             Namespace = key.Namespace,
             PathName = key.Name,

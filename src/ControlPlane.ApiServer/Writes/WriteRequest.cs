@@ -22,4 +22,10 @@ public sealed record WriteRequest(
     public string? UserAgent { get; init; }
 
     internal TrackingMode Tracking { get; init; }
+
+    /// <summary>Whether the client wrote to <c>/scale</c>, which is carried out as an update of the object.</summary>
+    internal bool IsScale { get; init; }
+
+    /// <summary>Whether the server maintains an object that every cluster has. See ADR 89.</summary>
+    internal bool IsBootstrap { get; init; }
 }

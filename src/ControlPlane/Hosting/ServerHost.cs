@@ -208,6 +208,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 ServerCertificate = identity.Certificate,
                 ClientAuthority = identity.Authority,
                 AuthorityPem = identity.AuthorityPem,
+                FrontProxy = identity.FrontProxy,
                 Nodes = identity.Nodes,
                 TokenKeys = identity.TokenKeys,
                 DashboardLink = dashboardLink,

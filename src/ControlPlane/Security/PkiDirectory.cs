@@ -56,6 +56,9 @@ internal sealed class PkiDirectory
     /// <summary>Signs approved CertificateSigningRequests.</summary>
     public ClientCertificateSigner Signer => new(_authority, _time);
 
+    /// <summary>Authenticates the server to aggregated APIs (ADR 90).</summary>
+    public FrontProxyIdentity FrontProxy => new(_authority);
+
     public string AuthorityPem => _authority.CertificatePem;
 
     public X509Certificate2 Authority => X509Certificate2.CreateFromPem(_authority.CertificatePem);

@@ -1,0 +1,61 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Tables;
+
+namespace ControlPlane.Api.Kinds.AdmissionRegistration;
+
+/// <summary>The rules of ValidatingAdmissionPolicyBinding.</summary>
+internal sealed class AdmissionPolicyBindingRules() : KindRules(hasGeneration: true)
+{
+    public override void Default(JsonObject document) =>
+        MatchValidation.Default(document.ObjectOrNew("spec").Object("matchResources"));
+
+    public override void Warn(JsonObject document, ICollection<string> warnings)
+    {
+        if (!document.Texts("spec", "validationActions").Contains("Audit")) return;
+        warnings.Add("spec.validationActions: Audit has no effect, because this server has no audit log; use Warn");
+    }
+
+    public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
+    {
+        var reference = document.Object("spec", "paramRef");
+        var shown = reference is null ? "<unset>"
+            : reference.Text("name") is not { Length: > 0 } name ? Cell.Selector(reference["selector"])
+            : $"{(reference.Text("namespace") is { Length: > 0 } space ? space : "*")}/{name}";
+        return [Cell.Name(document), document.Text("spec", "policyName"), shown, Cell.Age(document, now)];
+    }
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    {
+        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        spec.RequireSyntax("policyName", ObjectNames.Dns1123SubdomainProblem);
+        if (spec.Child("paramRef") is { } reference)
+        {
+            reference.Syntax("name", ObjectNames.PathSegmentProblem);
+            var count = reference.CountOf("name", "selector");
+            if (count == 0) reference.Required("", "one of name or selector must be specified");
+            if (count == 2)
+            {
+                reference.Forbidden("name", "name and selector are mutually exclusive");
+                reference.Forbidden("selector", "name and selector are mutually exclusive");
+            }
+
+            if (reference.Require("parameterNotFoundAction"))
+            {
+                reference.OneOf("parameterNotFoundAction", "Deny", "Allow");
+            }
+        }
+
+        var actions = spec.Value.Texts("validationActions");
+        if (actions.Count == 0) spec.Required("validationActions", "at least one validation action is required");
+        spec.Unique("validationActions");
+        spec.OneOf("validationActions", "Audit", "Deny", "Warn");
+        if (!actions.Contains("Deny") || !actions.Contains("Warn")) return;
+        spec.Invalid("validationActions", "must not contain both Deny and Warn (repeating the same validation failure"
+            + " information in the API response and headers serves no purpose)");
+    }
+}

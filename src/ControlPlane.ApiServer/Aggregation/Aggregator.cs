@@ -1,0 +1,30 @@
+using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Pki;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.ApiServer.Aggregation;
+
+/// <summary>The parts that serve APIServices, as one server composes them.</summary>
+internal sealed class Aggregator
+{
+    /// <param name="identity">Null if backends get no client certificate.</param>
+    /// <param name="authorityPem">The CA of the cluster's client certificates.</param>
+    public Aggregator(
+        ApiPipeline pipeline,
+        FrontProxyIdentity? identity,
+        string? authorityPem,
+        ILogger logger,
+        CancellationToken stopping)
+    {
+        Services = new(pipeline.Context);
+        Proxy = new(Services, pipeline.Context.Backends, identity, stopping);
+        var configMap = identity is null ? null : new AuthenticationConfigMap(pipeline, identity, authorityPem ?? "");
+        Monitor = new(pipeline, Services, identity, configMap, logger);
+    }
+
+    public ApiServiceRegistry Services { get; }
+
+    public AggregationProxy Proxy { get; }
+
+    public AvailabilityMonitor Monitor { get; }
+}

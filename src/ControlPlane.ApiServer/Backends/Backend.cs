@@ -1,0 +1,26 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.ApiServer.Backends;
+
+/// <summary>A port of a Service.</summary>
+internal sealed record ServiceTarget(string Namespace, string Name, int Port);
+
+/// <summary>An HTTPS server that the API server calls: a webhook or an aggregated API.</summary>
+/// <param name="Url">The URL without a query. The server's certificate must be valid for its host.</param>
+/// <param name="Service">The Service to dial instead of the URL's host, or null.</param>
+/// <param name="CaBundle">The trusted certificates as base64 of PEM, or "" for the system's roots.</param>
+internal sealed record Backend(string Url, ServiceTarget? Service, string CaBundle, bool SkipsVerification)
+{
+    /// <summary>Reads a webhook's <c>clientConfig</c> or an APIService's <c>spec</c>.</summary>
+    public static Backend Of(JsonObject? config)
+    {
+        var (bundle, isInsecure) = (config.Text("caBundle"), config.Flag("insecureSkipTLSVerify") == true);
+        if (config.Object("service") is not { } service) return new(config.Text("url"), null, bundle, isInsecure);
+        var target = new ServiceTarget(
+            service.Text("namespace"), service.Text("name"), (int)(service.Number("port") ?? 443));
+        return new(
+            $"https://{target.Name}.{target.Namespace}.svc:{target.Port}{service.Text("path")}", target, bundle,
+            isInsecure);
+    }
+}

@@ -1,0 +1,157 @@
+using System.Net.Http.Headers;
+using System.Net.Security;
+using System.Text;
+
+namespace ControlPlane.ApiServer.Backends;
+
+/// <summary>Opens a TCP connection to one of a Service's pods.</summary>
+internal delegate Task<Stream> ServiceDialer(ServiceTarget service, CancellationToken cancellationToken);
+
+/// <summary>
+/// The HTTPS client for webhooks and aggregated APIs. It pools connections, uses no proxy and follows no redirects.
+/// Thread-safe.
+/// </summary>
+internal sealed class BackendClient(TimeProvider time)
+{
+    // Room for the conversion of a page of large objects.
+    private const int ResponseSizeMax = 16 * 1024 * 1024;
+
+    private const int ExcerptSizeMax = 256;
+
+    // A pooled connection can lead to a pod that is no longer an endpoint of its Service.
+    private static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan UnusedPoolLifetime = TimeSpan.FromMinutes(10);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PoolKey, (HttpMessageInvoker Invoker, long UsedAt)> _pools = [];
+
+    /// <summary>Set by the host. Without it, Services are unreachable.</summary>
+    public ServiceDialer? Dialer { get; set; }
+
+    /// <summary>Posts a JSON document. The backend may receive it twice.</summary>
+    /// <returns>The body of a successful response.</returns>
+    /// <exception cref="BackendException">The call failed or timed out.</exception>
+    public Task<byte[]> PostAsync(
+        Backend backend, ReadOnlyMemory<byte> json, TimeSpan timeout, CancellationToken cancellationToken) =>
+        CallAsync(backend, null, HttpMethod.Post, $"{backend.Url}?timeout={(int)timeout.TotalSeconds}s", request =>
+        {
+            request.Content = new ReadOnlyMemoryContent(json);
+            request.Content.Headers.ContentType = new("application/json");
+        }, timeout, cancellationToken);
+
+    /// <summary>Gets a JSON document.</summary>
+    /// <param name="path">Appended to the backend's URL.</param>
+    /// <exception cref="BackendException">The call failed or timed out.</exception>
+    public Task<byte[]> GetAsync(
+        Backend backend,
+        SslStreamCertificateContext? identity,
+        string path,
+        Action<HttpRequestHeaders> addHeaders,
+        TimeSpan timeout,
+        CancellationToken cancellationToken) =>
+        CallAsync(
+            backend, identity, HttpMethod.Get, backend.Url + path, request => addHeaders(request.Headers), timeout,
+            cancellationToken);
+
+    /// <summary>Returns a backend's connection pool, for immediate use. The caller must not dispose it.</summary>
+    /// <param name="identity">The client certificate, or null.</param>
+    /// <exception cref="BackendException">The backend's <c>caBundle</c> is invalid.</exception>
+    public HttpMessageInvoker PoolOf(Backend backend, SslStreamCertificateContext? identity)
+    {
+        var key = new PoolKey(backend with { Url = "" }, identity);
+        lock (_lock)
+        {
+            var invoker = _pools.TryGetValue(key, out var pool) ? pool.Invoker : CreatePool(key);
+            _pools[key] = (invoker, time.GetTimestamp());
+            return invoker;
+        }
+    }
+
+    /// <summary>Closes pooled connections, each of which holds a session with an agent. Calls still work.</summary>
+    public void CloseConnections()
+    {
+        lock (_lock)
+        {
+            foreach (var (invoker, _) in _pools.Values) invoker.Dispose();
+            _pools.Clear();
+        }
+    }
+
+    private async Task<byte[]> CallAsync(
+        Backend backend,
+        SslStreamCertificateContext? identity,
+        HttpMethod method,
+        string url,
+        Action<HttpRequestMessage> prepare,
+        TimeSpan timeout,
+        CancellationToken cancellationToken)
+    {
+        using var deadline = new CancellationTokenSource(timeout, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, deadline.Token);
+        var call = $"{(method == HttpMethod.Post ? "Post" : "Get")} \"{url}\"";
+        for (var attempt = 0; ; attempt++)
+        {
+            try
+            {
+                using var request = new HttpRequestMessage(method, url);
+                request.Headers.Accept.Add(new("application/json"));
+                prepare(request);
+                using var response = await PoolOf(backend, identity).SendAsync(request, either.Token);
+                await response.Content.LoadIntoBufferAsync(ResponseSizeMax, either.Token);
+                var body = await response.Content.ReadAsByteArrayAsync(either.Token);
+                if (response.IsSuccessStatusCode) return body;
+                var excerpt = Encoding.UTF8.GetString(body.AsSpan(0, Math.Min(body.Length, ExcerptSizeMax))).Trim();
+                throw new BackendException($"{call}: the server responded with status {(int)response.StatusCode}"
+                    + (excerpt.Length > 0 ? $": {excerpt}" : ""));
+            }
+            catch (HttpRequestException exception) when (attempt == 0
+                && exception.HttpRequestError is HttpRequestError.ResponseEnded or HttpRequestError.Unknown)
+            {
+                // The backend may have closed the pooled connection just as it was reused.
+                continue;
+            }
+            catch (Exception exception) when (!cancellationToken.IsCancellationRequested && exception
+                is HttpRequestException or IOException or OperationCanceledException or UriFormatException
+                or ObjectDisposedException)
+            {
+                var cause = deadline.IsCancellationRequested
+                    ? "context deadline exceeded"
+                    : exception.GetBaseException().Message;
+                throw new BackendException($"{call}: {cause}", exception);
+            }
+        }
+    }
+
+    private HttpMessageInvoker CreatePool(PoolKey key)
+    {
+        // Pools of deleted backends and replaced CA bundles.
+        foreach (var (unused, pool) in _pools)
+        {
+            if (time.GetElapsedTime(pool.UsedAt) > UnusedPoolLifetime && _pools.Remove(unused)) pool.Invoker.Dispose();
+        }
+
+        var tls = BackendTrust.OptionsOf(key.Backend);
+        tls.ClientCertificateContext = key.Identity;
+        var handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ConnectTimeout = TimeSpan.FromSeconds(30),
+            PooledConnectionLifetime = ConnectionLifetime,
+            RequestHeaderEncodingSelector = (_, _) => Encoding.UTF8,
+            SslOptions = tls,
+        };
+        if (key.Backend.Service is { } service)
+        {
+            handler.ConnectCallback = async (_, cancellationToken) => Dialer is { } dial
+                ? await dial(service, cancellationToken)
+                : throw new IOException("this server cannot reach Services");
+        }
+
+        return new(handler);
+    }
+
+    private sealed record PoolKey(Backend Backend, SslStreamCertificateContext? Identity);
+}

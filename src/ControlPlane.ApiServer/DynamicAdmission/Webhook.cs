@@ -1,0 +1,42 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Expressions;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Backends;
+
+namespace ControlPlane.ApiServer.DynamicAdmission;
+
+/// <summary>One webhook of a configuration. Immutable.</summary>
+/// <param name="resource">The resource of the configuration.</param>
+internal sealed class Webhook(ResourceDescriptor resource, string configuration, JsonObject document)
+{
+    public string Name { get; } = document.Text("name");
+
+    public bool IsMutating { get; } = resource == Registrations.Mutating;
+
+    public RequestMatcher Matcher { get; } = new(document);
+
+    public AdmissionExpressions Conditions { get; } = AdmissionExpressions.Compile(document);
+
+    public Backend Backend { get; } = Backend.Of(document.Object("clientConfig"));
+
+    public TimeSpan Timeout { get; } = TimeSpan.FromSeconds(document.Number("timeoutSeconds") ?? 10);
+
+    public bool IgnoresFailure { get; } = document.Text("failurePolicy") == "Ignore";
+
+    public bool IsReinvoked { get; } = document.Text("reinvocationPolicy") == "IfNeeded";
+
+    /// <summary>The first version of AdmissionReview that both sides support.</summary>
+    public string ReviewVersion { get; } =
+        document.Texts("admissionReviewVersions").Find(version => version is "v1" or "v1beta1") ?? "v1";
+
+    /// <summary>The configuration as kubectl names it.</summary>
+    public string Owner => $"{resource.Singular} {configuration}";
+
+    /// <summary>Returns a 500 in kube-apiserver's words, followed by the remedy.</summary>
+    public ApiException Failure(string cause) => new(new(
+        500, "InternalError",
+        $"Internal error occurred: {cause}; repair the webhook, or remove it with: kubectl delete {Owner}",
+        new(null, null, null, null, [new("", "", cause)])));
+}

@@ -1,0 +1,171 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Backends;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.DynamicAdmission;
+
+/// <summary>Calls mutating webhooks one after another, and validating webhooks in parallel.</summary>
+/// <param name="mutateBuiltIn">Repeats the synchronous mutating stage of all plug-ins.</param>
+internal sealed class WebhookAdmission(
+    PipelineContext context, IAuthorizer authorizer, Action<AdmissionRequest> mutateBuiltIn)
+    : AdmissionPlugin
+{
+    private readonly StoreCache<ImmutableArray<Webhook>> _webhooks = new(
+        context, [Registrations.Mutating, Registrations.Validating], view =>
+        [
+            .. from resource in (ResourceDescriptor[])[Registrations.Mutating, Registrations.Validating]
+               from configuration in context.Documents(view, resource)
+               from webhook in configuration.Items("webhooks")
+               select new Webhook(resource, configuration.Text("metadata", "name"), webhook),
+        ]);
+
+    // A broken webhook must never prevent its own repair or removal.
+    public override bool Handles(in AdmissionTarget target) => target.Resource.Group != Registrations.Group;
+
+    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target)
+    {
+        foreach (var webhook in _webhooks.At(view))
+        {
+            if (webhook.Matcher.MayMatch(target)) return true;
+        }
+
+        return false;
+    }
+
+    public override bool NeedsAsync(AdmissionRequest request)
+    {
+        var webhooks = WebhooksFor(request);
+        if (webhooks.IsEmpty) return false;
+        var reviewed = new ReviewedRequest(request, context, authorizer);
+        foreach (var webhook in webhooks)
+        {
+            if (webhook.Matcher.Match(reviewed) is not null) return true;
+        }
+
+        return false;
+    }
+
+    public override async ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
+    {
+        if (WebhooksFor(request) is not [_, ..] all || IsPluginCode(request)) return;
+        var reviewed = new ReviewedRequest(request, context, authorizer);
+        // Reinvocable webhooks that have been called, and those among them that have not seen the latest change.
+        var (called, outdated) = (new HashSet<Webhook>(), new HashSet<Webhook>());
+        var hasChanged = false;
+        foreach (var webhook in all.Where(one => one.IsMutating)) await RunAsync(webhook);
+        if (!hasChanged || called.Count == 0) return;
+        var before = request.Object!.DeepClone();
+        mutateBuiltIn(request);
+        if (!JsonNode.DeepEquals(before, request.Object)) outdated.UnionWith(called);
+        foreach (var webhook in all)
+        {
+            if (outdated.Contains(webhook)) await RunAsync(webhook);
+        }
+
+        async Task RunAsync(Webhook webhook)
+        {
+            if (Match(webhook, reviewed) is not { } version) return;
+            var response = await CallAsync(webhook, reviewed, version, cancellationToken);
+            request.Warnings.AddRange(response.Warnings);
+            if (response.Denial is { } denial) throw new ApiException(denial);
+            if (response.Patch is { } patch && Apply(webhook, patch, reviewed, version))
+            {
+                hasChanged = true;
+                outdated.UnionWith(called);
+            }
+
+            // Nor may a webhook rename another Secret into one.
+            if (IsPluginCode(request))
+            {
+                throw webhook.Failure($"admission webhook \"{webhook.Name}\" gave the Secret the name of a plug-in");
+            }
+
+            if (webhook.IsReinvoked) called.Add(webhook);
+        }
+    }
+
+    public override async ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken)
+    {
+        if (WebhooksFor(request) is not [_, ..] all) return;
+        var reviewed = new ReviewedRequest(request, context, authorizer);
+        // Match all of them first, so that an error in a condition leaves no call running.
+        var matched = all.Where(one => !one.IsMutating).Select(one => (Webhook: one, Version: Match(one, reviewed)))
+            .Where(one => one.Version is not null).ToList();
+        var responses = await Task.WhenAll(
+            matched.ConvertAll(one => CallAsync(one.Webhook, reviewed, one.Version!, cancellationToken)));
+        request.Warnings.AddRange(responses.SelectMany(response => response.Warnings));
+        if (Array.Find(responses, response => response.Denial is not null) is { Denial: { } denial })
+        {
+            throw new ApiException(denial);
+        }
+    }
+
+    // Plug-ins run on the servers, so the right to configure webhooks must not include changing them.
+    private static bool IsPluginCode(AdmissionRequest request) => request.Resource == Secret.Resource
+        && request.Namespace == "kube-system" && request.Name.StartsWith("plugin.", StringComparison.Ordinal);
+
+    private static ResourceDescriptor? Match(Webhook webhook, ReviewedRequest request)
+    {
+        if (webhook.Matcher.Match(request) is not { } version) return null;
+        if (webhook.Conditions.Matches(request.InputsAs(version), request.Authorize, out var error)) return version;
+        return error is null || webhook.IgnoresFailure ? null : throw ApiErrors.Forbidden(
+            request.Target.Resource, request.Name,
+            $"{error}; correct the matchConditions of webhook \"{webhook.Name}\" in {webhook.Owner}");
+    }
+
+    /// <returns>Whether the patch changed the object.</returns>
+    private static bool Apply(Webhook webhook, JsonArray patch, ReviewedRequest request, ResourceDescriptor version)
+    {
+        var subject = $"admission webhook \"{webhook.Name}\"";
+        if (request.Target.Operation is AdmissionOperation.Delete or AdmissionOperation.Connect)
+        {
+            throw webhook.Failure(
+                $"{subject} attempted to modify the object, which is not supported for this operation");
+        }
+
+        try
+        {
+            var before = request.ObjectAs(version)!;
+            var after = Patch.Apply(PatchKind.Json, before, patch, version);
+            if (JsonNode.DeepEquals(before, after)) return false;
+            request.Replace(after, version);
+            return true;
+        }
+        catch (ApiException exception)
+        {
+            throw webhook.Failure($"{subject} returned a patch that cannot be applied: {exception.Message}");
+        }
+    }
+
+    private ImmutableArray<Webhook> WebhooksFor(AdmissionRequest request) =>
+        _webhooks.At(request.View) is { IsEmpty: false } all && !AdmissionExemptions.Cover(request) ? all : [];
+
+    // Reads the request only before its first await, so calls can overlap.
+    private async Task<WebhookResponse> CallAsync(
+        Webhook webhook, ReviewedRequest request, ResourceDescriptor version, CancellationToken cancellationToken)
+    {
+        var review = new AdmissionReview(webhook, context.Ids.NewUid());
+        var stage = "failed to call webhook: ";
+        try
+        {
+            var body = await context.Backends.PostAsync(
+                webhook.Backend, review.Encode(request, version), webhook.Timeout, cancellationToken);
+            stage = "";
+            return review.Decode(body);
+        }
+        catch (BackendException exception)
+        {
+            var cause = $"failed calling webhook \"{webhook.Name}\": {stage}{exception.Message}";
+            return new(webhook.IgnoresFailure ? null : webhook.Failure(cause).Status, null, []);
+        }
+    }
+}
