@@ -77,10 +77,11 @@ public sealed class AgentHost : IAsyncDisposable
             : new HostNetworking(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
                 options.Time);
         string CacheOf(Pod pod) => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources");
+        bool HasRun(Pod pod) => new PodDirectory(options.DataDirectory, pod.Metadata.Uid).HasRun();
         var sources = new CachingSourceReader(new ApiSourceReader(options.Client), CacheOf, options.Time)
         {
             Tokens = options.Client is HttpResourceClient http && !isSimulated
-                ? new(http.Connection, CacheOf, _journal, options.Time) : null,
+                ? new(http.Connection, CacheOf, HasRun, _journal, options.Time) : null,
         };
         _hostRuntime = network is null ? null : CreateRuntime(options, network, sources);
         _runtime = (IContainerRuntime?)_hostRuntime

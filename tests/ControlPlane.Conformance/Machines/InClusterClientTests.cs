@@ -10,6 +10,9 @@ namespace ControlPlane.Conformance.Machines;
 public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const string Mount = "/var/run/secrets/kubernetes.io/serviceaccount";
+    private const string ListSecrets = $"curl -s --cacert {Mount}/ca.crt "
+        + $"-H \"Authorization: Bearer $(cat {Mount}/token)\" https://kubernetes.default.svc/api/v1/secrets";
+
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(180);
 
     private readonly MachinePool _pool = new();
@@ -47,9 +50,8 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
         await _kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "Machines", "in-cluster.yaml"));
         await ScheduleAsync("before");
         await Eventually.BecomesAsync(() => QueryAsync("up"), up => up == "1", Deadline);
-        Assert.Contains("cannot list resource", await _kubectl.OkAsync("exec", "prometheus", "-c", "shell", "--", "sh",
-            "-c", $"curl -s --cacert {Mount}/ca.crt -H \"Authorization: Bearer $(cat {Mount}/token)\" "
-                + "https://kubernetes.default.svc/api/v1/secrets"));
+        Assert.Contains("cannot list resource",
+            await _kubectl.OkAsync("exec", "prometheus", "-c", "shell", "--", "sh", "-c", ListSecrets));
         output.WriteLine("both clients work with their first tokens");
 
         string[] pods = ["scheduler", "prometheus"];
@@ -71,6 +73,21 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
         Assert.Equal("1", await QueryAsync("min(min_over_time(up%5B3m%5D))"));
         Assert.Equal("0 0 0", await _kubectl.OkAsync(
             ["get", "pods", .. pods, "-o", "jsonpath={.items[*].status.containerStatuses[*].restartCount}"]));
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
+    public async Task A_container_under_containerd_authenticates_with_its_default_token()
+    {
+        Assert.SkipUnless(TestImage.FindBinary("containerd") is not null && File.Exists("/usr/lib/cni/ptp"),
+            "containerd or containernetworking-plugins is not installed");
+        _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
+        await _pool.StartAsync("containerd");
+        await _kubectl.OkAsync("run", "client", "--image=tools",
+            """--overrides={"spec":{"securityContext":{"runAsUser":101}}}""", "--command", "--", "sh", "-c",
+            $"until {ListSecrets}; do sleep 1; done; echo; sleep 1000");
+        await Eventually.BecomesAsync(() => RunAsync("logs client"),
+            log => log.Contains("system:serviceaccount:default:default"), Deadline);
     }
 
     private static TarEntry EntryOf(string binary) =>

@@ -27,6 +27,8 @@ public sealed class TokenVolumeTests : IDisposable
     private readonly FakeTimeProvider _time = new();
     private readonly FakeServer _server = new();
 
+    private bool _hasRun;
+
     private Pod _pod = new()
     {
         Metadata = new() { Name = "p", Namespace = "shop", Uid = "u" },
@@ -61,6 +63,13 @@ public sealed class TokenVolumeTests : IDisposable
         _server.Status = HttpStatusCode.InternalServerError;
         _time.Advance(TimeSpan.FromSeconds(900));
         Assert.Equal("token-1", await TokenAsync());
+    }
+
+    [Fact]
+    public async Task A_pod_from_an_agent_without_tokens_restarts_without_a_server()
+    {
+        (_server.Status, _hasRun) = (HttpStatusCode.InternalServerError, true);
+        Assert.Null(await FileAsync());
     }
 
     [Theory]
@@ -104,7 +113,7 @@ public sealed class TokenVolumeTests : IDisposable
     private async Task<VolumeFile?> FileAsync()
     {
         using var connection = new ApiConnection(ClientConfig.ForToken("server.test", "agent"), _server);
-        var tokens = new PodTokens(connection, _ => _scratch["cache"], new NullPodEventRecorder(), _time);
+        var tokens = new PodTokens(connection, _ => _scratch["cache"], _ => _hasRun, new NullPodEventRecorder(), _time);
         var (files, _) = await TokenVolumes.FilesOfAsync(_pod, Projected, tokens, CancellationToken.None);
         return files.ToDictionary().GetValueOrDefault("t");
     }
