@@ -15,10 +15,13 @@ namespace ControlPlane.Dashboard;
 
 /// <summary>
 /// The dashboard's HTTP routes. Every page is an empty shell whose content is streamed from <c>/live</c>, which returns
-/// 401 without a session.
+/// 401 without a session, and shows only what the session's user may read.
 /// </summary>
 public static class DashboardEndpoints
 {
+    // A ticket carries its user's name and groups. Kestrel's limit for all headers, and so for a session, is 32 KiB.
+    private const int TicketLengthMax = 16 * 1024;
+
     /// <summary>
     /// Maps the pages, <c>/live</c>, <c>/log</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets and
     /// <c>/shell</c>, for which the server must accept WebSockets.
@@ -68,7 +71,7 @@ public static class DashboardEndpoints
         {
             AddSecurityHeaders(context);
             using var reader = new StreamReader(context.Request.Body, Encoding.UTF8);
-            var buffer = new char[256];
+            var buffer = new char[TicketLengthMax];
             var count = await reader.ReadBlockAsync(buffer, context.RequestAborted);
             if (login.Redeem(new string(buffer, 0, count)) is { } session) await context.Response.WriteAsync(session);
             else context.Response.StatusCode = StatusCodes.Status401Unauthorized;
@@ -82,19 +85,14 @@ public static class DashboardEndpoints
         routes.MapPost("/do", async context =>
         {
             AddSecurityHeaders(context);
-            if (!login.IsSession(SessionOf(context)))
-            {
-                context.Response.StatusCode = StatusCodes.Status401Unauthorized;
-                return;
-            }
-
+            using var session = await DashboardSession.OpenAsync(context, SessionOf(context), login, sources);
+            if (session is null) return;
             await cluster.WhenListedAsync(context.RequestAborted);
-            await actions.ServeAsync(context, sources.Kinds());
+            await actions.ServeAsync(context, session.User, sources.Kinds());
         });
-        MapStream("/live", (context, view, isLoggedIn, cancellationToken) =>
-            pages.SendAsync(context, view, isLoggedIn, cancellationToken));
-        MapStream("/log", (context, view, isLoggedIn, cancellationToken) => view.About is { } about
-            ? logs.SendAsync(context, about, isLoggedIn, cancellationToken) : null);
+        MapStream("/live", pages.SendAsync);
+        MapStream("/log", (context, view, session, cancellationToken) => view.About is { } about
+            ? logs.SendAsync(context, about, session, cancellationToken) : null);
         foreach (var (name, type) in new[]
         {
             ("dashboard.css", "text/css; charset=utf-8"), ("dashboard.js", "text/javascript; charset=utf-8"),
@@ -114,31 +112,25 @@ public static class DashboardEndpoints
 
         // The "at" parameter holds the address of the stream's page. The callback returns null if the page has no such
         // stream.
-        void MapStream(string path, Func<HttpContext, PageView, Func<bool>, CancellationToken, Task?> send) =>
+        void MapStream(string path, Func<HttpContext, PageView, DashboardSession, CancellationToken, Task?> send) =>
             routes.MapGet(path, async context =>
             {
                 AddSecurityHeaders(context);
-                var session = SessionOf(context);
-                if (!login.IsSession(session))
-                {
-                    context.Response.StatusCode = StatusCodes.Status401Unauthorized;
-                    return;
-                }
-
+                using var session = await DashboardSession.OpenAsync(context, SessionOf(context), login, sources);
+                if (session is null) return;
                 using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
                 try
                 {
                     await cluster.WhenListedAsync(linked.Token);
                     var address = context.Request.Query["at"].FirstOrDefault() ?? "/";
                     var view = PageView.Find(address, sources.Kinds());
-                    var sending = view is null
-                        ? null : send(context, view, () => login.IsSession(session), linked.Token);
+                    var sending = view is null ? null : send(context, view, session, linked.Token);
                     if (sending is null) context.Response.StatusCode = StatusCodes.Status404NotFound;
                     else await sending;
                 }
                 catch (ApiException rejection)
                 {
-                    // The store has no leader or has just compacted that revision. The page retries.
+                    // No permission, no leader, or the revision was just compacted. The page retries.
                     if (!context.Response.HasStarted) context.Response.StatusCode = rejection.Status.Code;
                 }
                 catch (OperationCanceledException)

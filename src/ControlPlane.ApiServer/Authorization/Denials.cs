@@ -13,7 +13,8 @@ public static partial class Denials
         if (!authorizer.Allows(caller, request)) throw Of(caller, request);
     }
 
-    internal static ApiException Of(Caller caller, in AccessRequest request)
+    /// <summary>Returns the error for a request that was denied.</summary>
+    public static ApiException Of(Caller caller, in AccessRequest request)
     {
         if (caller.IsAnonymous) return ApiErrors.Unauthorized();
         var who = $"User \"{caller.Name}\" cannot {request.Verb}";

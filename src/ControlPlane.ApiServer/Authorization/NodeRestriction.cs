@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
@@ -79,14 +78,6 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
     {
         if (scope.Covers(StoredPods.NodeName(pod.Value.Span))) return;
         throw ApiErrors.Forbidden(key.Resource, key.Name, $"the pod is not bound to {scope}, the node of this agent");
-    }
-
-    public static void CheckCreated(NodeScope scope, ResourceDescriptor resource, JsonObject document)
-    {
-        if (resource.QualifiedName is "nodes" or "leases.coordination.k8s.io")
-        {
-            RequireCovered(scope, resource, document.Metadata().Text("name"));
-        }
     }
 
     /// <summary>Checks the name of a Node or Lease.</summary>

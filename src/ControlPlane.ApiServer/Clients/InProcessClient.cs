@@ -7,6 +7,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
@@ -24,6 +25,9 @@ public sealed class InProcessClient : IResourceClient
 {
     private const int ChangesPerRead = 512;
 
+    // Cluster-wide, because a batch can span namespaces.
+    private static readonly AccessRequest Bind = new("create", "", "pods", "binding", null, null, "");
+
     private readonly ApiPipeline _pipeline;
     private readonly Caller _caller;
 
@@ -33,22 +37,23 @@ public sealed class InProcessClient : IResourceClient
     internal InProcessClient(ApiPipeline pipeline, Caller? caller = null) =>
         (_pipeline, _caller) = (pipeline, caller ?? Caller.Server);
 
-    /// <summary>Returns a client whose writes pass admission as another user.</summary>
+    /// <summary>Returns a client whose requests are authorized and admitted as another user.</summary>
     public InProcessClient For(Caller caller) => new(_pipeline, caller);
 
-    public async Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
-        await MapErrorsAsync(() => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
+    public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
+        RunAsync(AccessTo("get", key), () => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
 
     public Task<ResourceList> ListAsync(
-        ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) => MapErrorsAsync(async () =>
-    {
-        var freshness = query.AtRevision is { } revision ? Freshness.Exactly(revision) : Freshness.Consistent;
-        var page = await _pipeline.ListAsync(
-            new ListRequest(Selection.Of(resource, query), freshness), cancellationToken);
-        var items = new ResourceObject[page.Records.Count];
-        for (var i = 0; i < items.Length; i++) items[i] = StoredObjects.ToObject(resource, page.Records[i]);
-        return new ResourceList(items, page.Revision);
-    });
+        ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) =>
+        RunAsync(AccessRequest.For("list", resource, query.Namespace), async () =>
+        {
+            var freshness = query.AtRevision is { } revision ? Freshness.Exactly(revision) : Freshness.Consistent;
+            var page = await _pipeline.ListAsync(
+                new ListRequest(Selection.Of(resource, query).VisibleTo(_caller), freshness), cancellationToken);
+            var items = new ResourceObject[page.Records.Count];
+            for (var i = 0; i < items.Length; i++) items[i] = StoredObjects.ToObject(resource, page.Records[i]);
+            return new ResourceList(items, page.Revision);
+        });
 
     public async IAsyncEnumerable<WatchEvent> WatchAsync(
         ResourceDescriptor resource,
@@ -56,8 +61,9 @@ public sealed class InProcessClient : IResourceClient
         long afterRevision,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        using var cursor = await MapErrorsAsync(() => _pipeline.WatchAsync(
-            Selection.Of(resource, query), afterRevision, cancellationToken).AsTask());
+        using var cursor = await RunAsync(AccessRequest.For("watch", resource, query.Namespace), () =>
+            _pipeline.WatchAsync(Selection.Of(resource, query).VisibleTo(_caller), afterRevision, cancellationToken)
+                .AsTask());
         await using var cancelled = cancellationToken.UnsafeRegister(
             static state => ((WatchCursor)state!).Wake(), cursor);
         var watch = new OpenWatch(cursor);
@@ -116,7 +122,7 @@ public sealed class InProcessClient : IResourceClient
         ReadOnlyMemory<byte> json,
         WriteQuery query,
         CancellationToken cancellationToken) =>
-        MapErrorsAsync(() => _pipeline.CreateAsync(
+        RunAsync(AccessRequest.For("create", resource, @namespace), () => _pipeline.CreateAsync(
             resource, @namespace, () => Parse(json), RequestOf(query), cancellationToken));
 
     public Task<ResourceObject> UpdateAsync(
@@ -125,7 +131,7 @@ public sealed class InProcessClient : IResourceClient
         ReadOnlyMemory<byte> json,
         WriteQuery query,
         CancellationToken cancellationToken) =>
-        MapErrorsAsync(() => _pipeline.UpdateAsync(
+        RunAsync(AccessTo("update", key, subresource), () => _pipeline.UpdateAsync(
             key, subresource, () => Parse(json), RequestOf(query), cancellationToken));
 
     public Task<ResourceObject> PatchAsync(
@@ -135,22 +141,23 @@ public sealed class InProcessClient : IResourceClient
         ReadOnlyMemory<byte> patch,
         WriteQuery query,
         CancellationToken cancellationToken) =>
-        MapErrorsAsync(() => _pipeline.PatchAsync(
+        RunAsync(AccessTo("patch", key, subresource), () => _pipeline.PatchAsync(
             key, subresource, kind, DocumentReader.ParsePatch(patch.Span), RequestOf(query), cancellationToken));
 
     public Task<ResourceObject> DeleteAsync(
-        ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) => MapErrorsAsync(async () =>
-    {
-        var request = new DeleteRequest(_caller,
-            query.Propagation, query.GracePeriodSeconds, query.Uid, query.ResourceVersion?.ToString(), DryRun: false,
-            []);
-        return (await _pipeline.DeleteAsync(key, request, cancellationToken)).Object;
-    });
+        ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) =>
+        RunAsync(AccessTo("delete", key), async () =>
+        {
+            var request = new DeleteRequest(
+                _caller, query.Propagation, query.GracePeriodSeconds, query.Uid, query.ResourceVersion?.ToString(),
+                DryRun: false, []);
+            return (await _pipeline.DeleteAsync(key, request, cancellationToken)).Object;
+        });
 
     /// <summary>Deletes a pod unless that would violate a PodDisruptionBudget.</summary>
     /// <exception cref="ApiException">429 if the eviction is not allowed now; the message gives the reason.</exception>
     public Task EvictAsync(ResourceKey pod, string uid, CancellationToken cancellationToken) =>
-        MapErrorsAsync(async () =>
+        RunAsync(AccessTo("create", pod, "eviction"), async () =>
         {
             await _pipeline.EvictAsync(pod, new(_caller, null, null, uid, null, DryRun: false, []), cancellationToken);
             return true;
@@ -158,7 +165,7 @@ public sealed class InProcessClient : IResourceClient
 
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
-        MapErrorsAsync(() => _pipeline.BindAsync(bindings, RequestOf(WriteQuery.Default), cancellationToken));
+        RunAsync(Bind, () => _pipeline.BindAsync(bindings, RequestOf(WriteQuery.Default), cancellationToken));
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);
 
@@ -170,9 +177,13 @@ public sealed class InProcessClient : IResourceClient
             Force = query.Force,
         };
 
-    // Map store exceptions to API errors, so that this client fails like the HTTP client.
-    private static async Task<T> MapErrorsAsync<T>(Func<Task<T>> call)
+    private static AccessRequest AccessTo(string verb, ResourceKey key, string? subresource = null) =>
+        AccessRequest.For(verb, key.Resource, key.Namespace, key.Name, subresource);
+
+    // Authorizes the call and maps store exceptions to API errors, so that this client fails like the HTTP client.
+    private async Task<T> RunAsync<T>(AccessRequest access, Func<Task<T>> call)
     {
+        _pipeline.Authorizer.Require(_caller, access);
         try
         {
             return await call();

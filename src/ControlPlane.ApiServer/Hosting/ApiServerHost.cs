@@ -199,12 +199,17 @@ public sealed class ApiServerHost : IAsyncDisposable
     public string? WriterOf(long revision) => _pipeline.Writers.Find(revision);
 
     /// <summary>
-    /// Runs a command with a TTY in a pod, for a <c>v5.channel.k8s.io</c> client. The caller must have authorized the
-    /// client.
+    /// Runs a command with a TTY in a pod, for a <c>v5.channel.k8s.io</c> client. It is authorized and admitted like
+    /// <c>kubectl exec</c>.
     /// </summary>
-    public Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command, WebSocket client,
-        CancellationToken cancellationToken) =>
-        _exec.RunTerminalAsync(pod, container, command, client, cancellationToken);
+    public async Task RunTerminalAsync(Caller caller, ResourceKey pod, string container, ImmutableArray<string> command,
+        WebSocket client, CancellationToken cancellationToken)
+    {
+        Authorizer.Require(caller, AccessRequest.For("create", pod.Resource, pod.Namespace, pod.Name, "exec"));
+        await _pipeline.AdmitConnectAsync(
+            pod, "exec", ConnectOptions.OfTerminal(container, command), caller, cancellationToken);
+        await _exec.RunTerminalAsync(pod, container, command, client, cancellationToken);
+    }
 
     /// <summary>Closes watches and streams, drains other requests for a limited time, and stops listening.</summary>
     public async Task StopAsync(CancellationToken cancellationToken)
@@ -334,7 +339,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             bodies,
             responses,
             new WatchEndpoint(pipeline, responses, stopping),
-            new SelfReviews(new(pipeline.Authorizer)),
+            new AccessReviews(pipeline.Authorizer),
             new NodeRestriction(store, pipeline.Context.Values),
             subresources);
         var origins = new CorsPolicy(options.AllowedOrigins);

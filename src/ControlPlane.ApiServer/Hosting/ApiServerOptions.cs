@@ -51,10 +51,10 @@ public sealed record ApiServerOptions
     public INodeAuthority? Nodes { get; init; }
 
     /// <summary>
-    /// Creates a dashboard login link for the host name that the caller used. Returns null if this server has no
-    /// dashboard.
+    /// Creates a dashboard login link for a caller, at the host name that the caller used. Returns null if this server
+    /// has no dashboard.
     /// </summary>
-    public Func<string, Uri?> DashboardLink { get; init; } = _ => null;
+    public Func<string, Caller, Uri?> DashboardLink { get; init; } = (_, _) => null;
 
     /// <summary>The CORS origins that may use the live streams, such as <c>https://board.example.com</c>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];

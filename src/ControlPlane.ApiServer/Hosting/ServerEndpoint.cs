@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Identities;
 using ControlPlane.ApiServer.Watches;
@@ -49,12 +50,10 @@ internal sealed class ServerEndpoint(
                 http.Request.RequireGet();
                 await WriteAsync(http, 200, pem, "application/x-pem-file");
                 return true;
-            case "/controlplane" when path == MemberEndpoint.Root + "dashboard-links":
-                // The link carries no identity, so it gives an administrator's access.
-                if (!http.Caller().IsIn(Caller.Masters)) throw ApiErrors.ForbiddenPath("it is for administrators");
+            case "/controlplane" when path == ServerRoutes.DashboardLinks:
                 http.Request.RequirePost();
-                await SmallBody.RespondAsync(
-                    http, new JsonObject { ["link"] = options.DashboardLink(http.Request.Host.Host)?.AbsoluteUri });
+                var link = options.DashboardLink(http.Request.Host.Host, http.Caller());
+                await SmallBody.RespondAsync(http, new JsonObject { ["link"] = link?.AbsoluteUri });
                 return true;
             case "/controlplane":
                 return (joining is not null && await joining.TryServeAsync(http, path))

@@ -6,6 +6,18 @@ namespace ControlPlane.ApiServer.Http;
 /// <summary>Builds the object that admission sees for exec, attach, port forwarding and proxy requests.</summary>
 internal static class ConnectOptions
 {
+    /// <summary>Returns the options of an interactive exec.</summary>
+    public static JsonObject OfTerminal(string container, IEnumerable<string> command) => new()
+    {
+        ["kind"] = "PodExecOptions",
+        ["apiVersion"] = "v1",
+        ["stdin"] = true,
+        ["stdout"] = true,
+        ["tty"] = true,
+        ["container"] = container,
+        ["command"] = new JsonArray([.. command.Select(word => (JsonNode)word)]),
+    };
+
     public static JsonObject Of(HttpRequest request, RequestTarget target)
     {
         var kind = target.Resource.Subresources.First(one => one.Name == target.Subresource).Kind;

@@ -6,7 +6,7 @@ namespace ControlPlane.ApiServer.Http;
 /// <param name="Namespace">Null for a cluster-scoped resource or for all namespaces.</param>
 /// <param name="Name">Null for the collection.</param>
 internal readonly record struct RequestTarget(
-    ResourceDescriptor Resource, string? Namespace, string? Name, string? Subresource, bool IsWatch)
+    ResourceDescriptor Resource, string? Namespace, string? Name, string? Subresource)
 {
     public ResourceKey Key => new(Resource, Namespace, Name!);
 
@@ -27,6 +27,6 @@ internal readonly record struct RequestTarget(
         // A namespaced object can only be addressed through its namespace. A cluster-scoped one never can, because a
         // RoleBinding would then apply to it.
         var fits = resource.IsNamespaced ? info.Name is null || info.Namespace is not null : info.Namespace is null;
-        return fits ? new(resource, info.Namespace, info.Name, info.Subresource, info.IsWatchPath) : null;
+        return fits ? new(resource, info.Namespace, info.Name, info.Subresource) : null;
     }
 }

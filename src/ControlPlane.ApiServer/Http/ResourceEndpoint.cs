@@ -29,30 +29,10 @@ internal sealed class ResourceEndpoint(
     RequestBody bodies,
     ResponseWriter responses,
     WatchEndpoint watches,
-    SelfReviews reviews,
+    AccessReviews reviews,
     NodeRestriction nodes,
     IReadOnlyDictionary<string, SubresourceEndpoint> subresources)
 {
-    /// <summary>Returns the request's authorization verb.</summary>
-    public static string VerbOf(HttpRequest request, RequestTarget target)
-    {
-        // A WebSocket upgrade is a GET, but it still starts a process.
-        if (target.IsConnection) return "create";
-        var isOne = target.Name is not null;
-        return request.Method switch
-        {
-            "GET" or "HEAD" =>
-                (target.IsWatch || request.Flag("watch")) && target.Subresource is null ? "watch"
-                    : isOne ? "get"
-                    : "list",
-            "POST" => "create",
-            "PUT" => "update",
-            "PATCH" => "patch",
-            "DELETE" => isOne ? "delete" : "deletecollection",
-            _ => request.Method.ToLowerInvariant(),
-        };
-    }
-
     public async Task ServeAsync(HttpContext http, RequestTarget target, string verb, Caller caller)
     {
         RequireVerb(target, verb);
@@ -86,7 +66,7 @@ internal sealed class ResourceEndpoint(
             return BindAsync(http, target, caller, cancellationToken);
         }
 
-        if (reviews.Handles(target.Resource)) return ReviewAsync(http, target.Resource, caller, cancellationToken);
+        if (reviews.Handles(target.Resource)) return ReviewAsync(http, target, caller, cancellationToken);
         return verb switch
         {
             "get" => GetAsync(http, target, cancellationToken),
@@ -123,10 +103,10 @@ internal sealed class ResourceEndpoint(
     private static Selection SelectionOf(HttpRequest request, RequestTarget target)
     {
         var fields = request.Text("fieldSelector");
-        // A watch on a single object's path.
+        // A watch on a single object's path. The name comes first, where the client's selector cannot escape it.
         if (target.Name is { } name)
         {
-            fields = fields.Length == 0 ? $"metadata.name={name}" : $"{fields},metadata.name={name}";
+            fields = fields.Length == 0 ? $"metadata.name={name}" : $"metadata.name={name},{fields}";
         }
 
         return Selection.Parse(target.Resource, target.Namespace, request.Text("labelSelector"), fields);
@@ -181,7 +161,6 @@ internal sealed class ResourceEndpoint(
             @namespace = sent.Content.Metadata().Text("namespace") is { Length: > 0 } named ? named : "default";
         }
 
-        if (NodeScope.Of(caller) is { } scope) NodeRestriction.CheckCreated(scope, target.Resource, sent.Content);
         var request = http.Request.WriteRequest(caller, "CreateOptions", sent.Duplicates);
         var created = await WriteAsync(
             http, request, sent,
@@ -335,13 +314,14 @@ internal sealed class ResourceEndpoint(
     }
 
     private async Task ReviewAsync(
-        HttpContext http, ResourceDescriptor resource, Caller caller, CancellationToken cancellationToken)
+        HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
+        var resource = target.Resource;
         var form = Negotiation.Choose(
             http.Request, isList: false, isWatch: false, allowsShapes: false,
             media => responses.CanEncode(media, resource, false));
         using var review = await bodies.ReadDocumentAsync(http.Request, resource.Kind.Kind, cancellationToken);
         DocumentReader.RequireKind(review.Content, resource.Kind);
-        await responses.WriteAsync(http, 201, reviews.Review(resource, review.Content, caller), form);
+        await responses.WriteAsync(http, 201, reviews.Review(resource, target.Namespace, review.Content, caller), form);
     }
 }

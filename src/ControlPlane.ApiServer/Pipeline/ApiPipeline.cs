@@ -9,6 +9,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Reads;
@@ -48,11 +49,14 @@ internal sealed class ApiPipeline : IAsyncDisposable
             store, new ServedKinds(registry, store, values), time, ids, values, nodeLoss);
         Feeds = new WatchFeeds(store, values);
         _reader = new ObjectReader(Context);
+        Authorizer = new ClusterAuthorizer(Context);
         var plugins = AdmissionPlugins.For(this);
         Admission = new AdmissionChain(Context, extraPlugin is null ? plugins : plugins.Add(extraPlugin));
     }
 
     public PipelineContext Context { get; }
+
+    public ClusterAuthorizer Authorizer { get; }
 
     public AdmissionChain Admission { get; }
 

@@ -7,8 +7,8 @@ using System.Text;
 namespace ControlPlane.ApiServer.Pki;
 
 /// <summary>
-/// Issues and verifies stateless, HMAC-signed tickets of the form <c>EXPIRY.ID.SIGNATURE</c>, with the expiry in Unix
-/// seconds. Every server of the cluster has the key. Thread-safe.
+/// Issues and verifies stateless, HMAC-signed tickets of the form <c>EXPIRY.ID[.PAYLOAD].SIGNATURE</c>, with the expiry
+/// in Unix seconds. Every server of the cluster has the key. Thread-safe.
 /// </summary>
 /// <param name="key">Use a separate key per purpose, so that a ticket for one purpose is invalid for another.</param>
 public sealed class SignedTickets(byte[] key, TimeProvider time)
@@ -16,11 +16,13 @@ public sealed class SignedTickets(byte[] key, TimeProvider time)
     // Tickets redeemed or revoked on this server, kept until they expire. Not shared with other servers.
     private readonly ConcurrentDictionary<string, long> _revoked = new(StringComparer.Ordinal);
 
-    public (string Ticket, DateTimeOffset Expires) Issue(TimeSpan lifetime)
+    /// <param name="payload">Signed, but readable by the ticket's holder.</param>
+    public (string Ticket, DateTimeOffset Expires) Issue(TimeSpan lifetime, string payload = "")
     {
         var expires = DateTimeOffset.FromUnixTimeSeconds((time.GetUtcNow() + lifetime).ToUnixTimeSeconds());
         var nonce = Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(12));
         var claim = $"{expires.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture)}.{nonce}";
+        if (payload.Length > 0) claim += $".{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(payload))}";
         return ($"{claim}.{SignatureOf(claim)}", expires);
     }
 
@@ -30,6 +32,11 @@ public sealed class SignedTickets(byte[] key, TimeProvider time)
     public bool IsValid(string ticket) =>
         ExpiryOf(ticket) is { } expiry && time.GetUtcNow().ToUnixTimeSeconds() < expiry
             && !_revoked.ContainsKey(ticket);
+
+    /// <summary>Returns the payload of a valid ticket, or null if the ticket is invalid.</summary>
+    public string? PayloadOf(string ticket) => !IsValid(ticket) ? null
+        : ticket.Split('.') is [_, _, var payload, _] ? Encoding.UTF8.GetString(Base64Url.DecodeFromChars(payload))
+        : "";
 
     /// <summary>Revokes a ticket.</summary>
     /// <returns>False if it was invalid or another caller revoked it first.</returns>

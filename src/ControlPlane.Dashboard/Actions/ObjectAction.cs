@@ -1,6 +1,8 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Actions;
 
@@ -21,13 +23,17 @@ internal sealed record ObjectAction(string Name, string Label, string Command, A
 }
 
 /// <summary>The write that an action performs.</summary>
-internal abstract record ActionChange;
+/// <param name="Permission">The permission without which the action is not offered.</param>
+internal abstract record ActionChange(DashboardPermission Permission);
 
-internal sealed record PatchChange(ResourceKey Key, PatchKind Kind, JsonNode Patch) : ActionChange;
+internal sealed record PatchChange(ResourceKey Key, PatchKind Kind, JsonNode Patch)
+    : ActionChange(DashboardPermission.On("patch", Key));
 
-internal sealed record CreateChange(ResourceDescriptor Resource, string Namespace, JsonObject Document) : ActionChange;
+internal sealed record CreateChange(ResourceDescriptor Resource, string Namespace, JsonObject Document)
+    : ActionChange(new DashboardPermission("create", Resource, Namespace));
 
-internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange;
+internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange(DashboardPermission.On("delete", Key));
 
 /// <summary>Cordons a node and evicts its pods.</summary>
-internal sealed record DrainChange(string Node) : ActionChange;
+internal sealed record DrainChange(string Node)
+    : ActionChange(new DashboardPermission("create", Pod.Resource, null, Subresource: "eviction"));

@@ -37,6 +37,9 @@ internal static class ObjectActions
             [Node.Resource] = it => [Cordon(it), Drain(it)],
         }.ToFrozenDictionary();
 
+    /// <summary>The kinds that have actions other than delete.</summary>
+    public static IEnumerable<ResourceDescriptor> Kinds => OfKind.Keys;
+
     /// <param name="item">The object's current state.</param>
     /// <param name="cluster">Used to find earlier revisions.</param>
     /// <param name="number">The number that the user entered, or null.</param>

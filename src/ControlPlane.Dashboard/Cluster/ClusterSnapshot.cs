@@ -21,7 +21,7 @@ public sealed class ClusterSnapshot
     private readonly ILookup<string?, ClusterItem> _owned;
     private readonly ILookup<string?, ClusterItem> _podsByNode;
     private readonly ILookup<string, Event> _warnings;
-    private readonly List<Event> _events = [];
+    private readonly List<ClusterItem> _events = [];
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem?> _found = [];
     private readonly ConcurrentDictionary<string, NodeUse> _uses = [];
 
@@ -32,9 +32,9 @@ public sealed class ClusterSnapshot
         var (nodes, parts, all) = (new List<Node>(), new List<ClusterItem>(), new List<ClusterItem>());
         foreach (var item in items)
         {
-            if (item.Pod is null && item.View is Event clusterEvent)
+            if (item.Pod is null && item.View is Event)
             {
-                _events.Add(clusterEvent);
+                _events.Add(item);
                 continue;
             }
 
@@ -50,7 +50,7 @@ public sealed class ClusterSnapshot
         Nodes = [.. nodes.OrderBy(node => node.Metadata.Name, StringComparer.Ordinal)];
         _owned = parts.ToLookup(item => item.OwnerUid);
         _podsByNode = parts.Where(item => item.Pod is not null).ToLookup(item => item.NodeName);
-        _warnings = _events.Where(
+        _warnings = UnsortedEvents.Where(
             clusterEvent => clusterEvent.Type == "Warning" && clusterEvent.InvolvedObject.Uid is not null)
             .OrderByDescending(TimeOf).ToLookup(
                 clusterEvent => clusterEvent.InvolvedObject.Uid!, StringComparer.Ordinal);
@@ -69,7 +69,7 @@ public sealed class ClusterSnapshot
     public IEnumerable<Pod> Waiting => ClusterItem.PodsIn(_podsByNode[null]).Where(pod => !pod.IsFinished);
 
     /// <summary>All events, newest first.</summary>
-    public IReadOnlyList<Event> Events => field ??= [.. _events.OrderByDescending(TimeOf)];
+    public IReadOnlyList<Event> Events => field ??= [.. UnsortedEvents.OrderByDescending(TimeOf)];
 
     /// <summary>The workloads, sorted by namespace and name.</summary>
     public ImmutableArray<WorkItem> Workloads { get; }
@@ -82,6 +82,22 @@ public sealed class ClusterSnapshot
 
     /// <summary>All objects except events.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
+
+    /// <summary>Decides which buttons the viewer is offered.</summary>
+    public Func<DashboardPermission, bool> May { get; private init; } = _ => true;
+
+    private IEnumerable<Event> UnsortedEvents => _events.Select(item => (Event)item.View);
+
+    /// <summary>Returns the snapshot of only the objects that a viewer may list.</summary>
+    /// <param name="may">Called for every object, so it should cache its results.</param>
+    public ClusterSnapshot Filter(Func<DashboardPermission, bool> may)
+    {
+        return new(Items.Concat(_events).Where(IsVisible), Now) { Revision = Revision, May = may };
+
+        // A team can get its own namespace, but not list namespaces.
+        bool IsVisible(ClusterItem item) => may(new("list", item.Key.Resource, item.Key.Namespace))
+            || (item.View is Namespace && may(DashboardPermission.On("get", item.Key)));
+    }
 
     /// <summary>Returns the unfinished pods on a node.</summary>
     public IEnumerable<Pod> PodsOn(string node) => _podsByNode[node].Select(item => item.Pod!);

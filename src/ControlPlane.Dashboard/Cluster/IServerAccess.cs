@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using System.Net.WebSockets;
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>Server data and operations that the dashboard needs beyond the API objects.</summary>
@@ -12,10 +8,6 @@ public interface IServerAccess
 
     /// <summary>Returns the user who wrote a revision, or null if unknown.</summary>
     string? WriterOf(long revision);
-
-    /// <summary>Runs a command with a TTY in a pod until it exits or the browser disconnects.</summary>
-    Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command, WebSocket browser,
-        CancellationToken cancellationToken);
 }
 
 /// <param name="Remark">Shown next to the title.</param>

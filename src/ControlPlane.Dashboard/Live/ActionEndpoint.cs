@@ -1,6 +1,7 @@
 using System.Text.Json;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -17,7 +18,7 @@ internal sealed class ActionEndpoint(ActionRunner runner)
     private const int BytesMax = 8 * 1024 * 1024;
 
     /// <param name="kinds">The kinds that are currently served.</param>
-    public async Task ServeAsync(HttpContext context, ResourceRegistry kinds)
+    public async Task ServeAsync(HttpContext context, IDashboardUser user, ResourceRegistry kinds)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
         {
@@ -34,7 +35,7 @@ internal sealed class ActionEndpoint(ActionRunner runner)
             var request = await JsonSerializer.DeserializeAsync(
                 context.Request.Body, LiveJson.Default.ActionRequest, context.RequestAborted)
                 ?? throw ApiErrors.BadRequest("the body must specify an action, such as {\"do\":\"restart\"}");
-            var response = await runner.RunAsync(about, request, context.RequestAborted);
+            var response = await runner.RunAsync(user, about, request, context.RequestAborted);
             context.Response.ContentType = "application/json";
             await context.Response.WriteAsync(JsonSerializer.Serialize(response, LiveJson.Default.ActionResponse));
         }

@@ -18,42 +18,47 @@ internal sealed class ActionRunner(
     private static readonly WriteQuery Write = new("dashboard") { IsStrict = true };
 
     public async Task<ActionResponse> RunAsync(
-        ResourceKey about, ActionRequest request, CancellationToken cancellationToken)
+        IDashboardUser user, ResourceKey about, ActionRequest request, CancellationToken cancellationToken)
     {
-        var item = await sources.Client.GetAsync(about, cancellationToken);
-        if (request.Do is "edit" or "revert") return await EditAsync(item, request, cancellationToken);
-        var action = ObjectActions.Of(item, cluster.Snapshot(), time.GetUtcNow(), request.Number)
+        var item = await user.Client.GetAsync(about, cancellationToken);
+        if (request.Do is "edit" or "revert") return await EditAsync(user, item, request, cancellationToken);
+        var visible = new VisibleCluster(user).Of(cluster.Snapshot());
+        var action = ObjectActions.Of(item, visible, time.GetUtcNow(), request.Number)
             .FirstOrDefault(one => one.Name == request.Do)
             ?? throw ApiErrors.NotNow($"{about} has changed, and the action \"{request.Do}\" is not available");
-        if (action.Change is DrainChange drained) return await DrainAsync(drained.Node, request, cancellationToken);
+        // Checked first, so that a drain does not cordon a node that it cannot empty.
+        user.Require(action.Change.Permission);
+        if (action.Change is DrainChange drain) return await DrainAsync(user, drain.Node, request, cancellationToken);
         await (action.Change switch
         {
             PatchChange it =>
-                sources.Client.PatchAsync(it.Key, null, it.Kind, Bytes(it.Patch), Write, cancellationToken),
-            CreateChange it => sources.Client.CreateAsync(
+                user.Client.PatchAsync(it.Key, null, it.Kind, Bytes(it.Patch), Write, cancellationToken),
+            CreateChange it => user.Client.CreateAsync(
                 it.Resource, it.Namespace, Bytes(it.Document), Write, cancellationToken),
-            DeleteChange it => sources.Client.DeleteAsync(
+            DeleteChange it => user.Client.DeleteAsync(
                 it.Key, new(DeletePropagation.Background, Uid: it.Uid), cancellationToken),
             _ => throw new InvalidOperationException($"unsupported action {action.Change}"),
         });
         return new($"Done: {action.Label}, {about.Name}", IsDone: true);
     }
 
-    private async Task<ActionResponse> DrainAsync(
-        string node, ActionRequest request, CancellationToken cancellationToken)
+    private static async Task<ActionResponse> DrainAsync(
+        IDashboardUser user, string node, ActionRequest request, CancellationToken cancellationToken)
     {
-        if (request.IsTrial) return new(await sources.Drain.PlanAsync(node, cancellationToken), IsDone: false);
-        var step = await sources.Drain.StepAsync(node, cancellationToken);
+        if (request.IsTrial) return new(await user.Drain.PlanAsync(node, cancellationToken), IsDone: false);
+        var step = await user.Drain.StepAsync(node, cancellationToken);
         return new(step.Text, step.IsDone);
     }
 
     // Patch only the fields that the user changed, to preserve concurrent writes by controllers.
     private async Task<ActionResponse> EditAsync(
-        ResourceObject item, ActionRequest request, CancellationToken cancellationToken)
+        IDashboardUser user, ResourceObject item, ActionRequest request, CancellationToken cancellationToken)
     {
+        user.Require(DashboardPermission.On("patch", item.Key));
+        if (request.Do == "revert") user.Require(DashboardPermission.On("list", item.Key));
         var patch = request.Do == "revert" ? await history.UndoAsync(item, request.Revision, cancellationToken)
             : MergePatch.Between(sources.FromYaml(request.Before ?? ""), sources.FromYaml(request.After ?? ""));
-        var after = await sources.Client.PatchAsync(item.Key, null, PatchKind.Merge, Bytes(patch),
+        var after = await user.Client.PatchAsync(item.Key, null, PatchKind.Merge, Bytes(patch),
             Write with { DryRun = request.IsTrial }, cancellationToken);
         if (!request.IsTrial) return new($"Done: Edit, {item.Name}", IsDone: true);
         var change = LineDiff.Between(

@@ -4,14 +4,17 @@ using ControlPlane.Dashboard.Pages;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>A page that browsers have open. It is read and rendered once for all of its viewers.</summary>
+/// <summary>A page that browsers have open. It is read and rendered once for all viewers with one identity.</summary>
 internal sealed class OpenPage(
-    PageView first, Func<ClusterSnapshot> cluster, PageReader reader, PageRenderer renderer, TimeProvider time)
+    PageView first, IDashboardUser user, Func<ClusterSnapshot> cluster, PageReader reader, PageRenderer renderer,
+    TimeProvider time)
 {
     // Viewers poll at different times, so reuse a rendering for this long.
     private static readonly TimeSpan RenderInterval = TimeSpan.FromMilliseconds(400);
 
     private readonly SemaphoreSlim _renderLock = new(1, 1);
+    private readonly VisibleCluster _visible = new(user);
+    private readonly PageView _blank = first;
     private PageView _view = first;
     private ClusterSnapshot? _shown;
     private IReadOnlyList<string[]> _lines = [];
@@ -30,7 +33,7 @@ internal sealed class OpenPage(
         try
         {
             if (IsWithin(RenderInterval, _renderedAt)) return _lines;
-            var snapshot = cluster();
+            var snapshot = _visible.Of(cluster());
             var view = await ReadAsync(snapshot.Revision, cancellationToken);
             if (ReferenceEquals(snapshot, _shown) && ReferenceEquals(view, _view)) return _lines;
             var lines = new List<string[]>();
@@ -48,13 +51,27 @@ internal sealed class OpenPage(
     {
         if (_view.About is { } about)
         {
+            // The page shows earlier versions too, which the API returns only to a list.
+            foreach (var verb in (string[])["get", "list"])
+            {
+                var permission = DashboardPermission.On(verb, about);
+                if (user.May(permission)) continue;
+                var denial = user.DenialOf(permission).Message;
+                return _view.Denial == denial ? _view : _blank with { Denial = denial };
+            }
+
+            if (_view.Denial is not null)
+            {
+                return await reader.ReadObjectAsync(_blank, about, revision, cancellationToken);
+            }
+
             // A historical page keeps its data even after the store compacts the revision.
             return revision is not null && _shown is not null
                 ? _view : await reader.ReadObjectAsync(_view, about, revision, cancellationToken);
         }
 
         if (IsWithin(PageReader.LifetimeOf(_view), _readAt)) return _view;
-        var view = await reader.ReadTabAsync(_view, cancellationToken);
+        var view = await reader.ReadTabAsync(_view, user, cancellationToken);
         _readAt = time.GetTimestamp();
         return view;
     }

@@ -14,17 +14,30 @@ internal sealed class PageReader(
 {
     private const int ShareCount = 30;
 
+    private ResourceDescriptor NodeMetrics =>
+        sources.Kinds().All.First(kind => kind.QualifiedName == "nodes.metrics.k8s.io");
+
     /// <summary>Returns the interval after which a page is re-read even if the snapshot is unchanged.</summary>
     public static TimeSpan LifetimeOf(PageView view) =>
         view.Tab == "Cluster" ? TimeSpan.FromSeconds(2) : TimeSpan.FromSeconds(15);
 
-    public async Task<PageView> ReadTabAsync(PageView view, CancellationToken cancellationToken) => view switch
+    public async Task<PageView> ReadTabAsync(PageView view, IDashboardUser user, CancellationToken cancellationToken)
     {
-        { Tab: "Cluster", At: null } => view with { Facts = await sources.Server.ReadFactsAsync(cancellationToken) },
-        { Tab: "Queues" } => view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) },
-        { ColorBy: "used", At: null } => view with { UsedCpu = await UsedCpuAsync(cancellationToken) },
-        _ => view,
-    };
+        return view switch
+        {
+            { Tab: "Cluster", At: null } when user.IsAdministrator =>
+                view with { Facts = await sources.Server.ReadFactsAsync(cancellationToken) },
+            { Tab: "Queues" } when MayList(Queue.Resource) =>
+                view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) },
+            { ColorBy: "used", At: null } => view with
+            {
+                UsedCpu = MayList(NodeMetrics) ? await UsedCpuAsync(cancellationToken) : [],
+            },
+            _ => view,
+        };
+
+        bool MayList(ResourceDescriptor resource) => user.May(new("list", resource, null));
+    }
 
     /// <param name="revision">The revision to read at, or null for the latest.</param>
     /// <returns>The same view if the object has not changed.</returns>
@@ -61,8 +74,7 @@ internal sealed class PageReader(
 
     private async Task<Dictionary<string, Quantity>> UsedCpuAsync(CancellationToken cancellationToken)
     {
-        var metrics = sources.Kinds().All.First(kind => kind.QualifiedName == "nodes.metrics.k8s.io");
-        return (await sources.Client.ListAsync(metrics, ListQuery.All, cancellationToken)).Items.ToDictionary(
+        return (await sources.Client.ListAsync(NodeMetrics, ListQuery.All, cancellationToken)).Items.ToDictionary(
             node => node.Name,
             node => Quantity.TryParse(node.ToDocument().Text("usage", "cpu"), out var cpu) ? cpu : Quantity.Zero);
     }

@@ -18,7 +18,7 @@ internal sealed class PageStream(
     // Below this size, a page renders quickly even before its code is JIT-compiled.
     private const int WarmUpObjectCount = 10_000;
 
-    private readonly Dictionary<string, OpenPage> _openByAddress = [];
+    private readonly Dictionary<(string Address, string Audience), OpenPage> _openByAddress = [];
 
     /// <summary>
     /// Renders a page once when the cluster becomes large, so that the first visitor does not also wait for the JIT.
@@ -27,22 +27,25 @@ internal sealed class PageStream(
     {
         while (cluster.Count < WarmUpObjectCount) await Task.Delay(Interval, time, cancellationToken);
         await renderer.RenderAsync(view);
-        var page = new OpenPage(view, cluster.Snapshot, reader, renderer, time);
-        foreach (var lines in await page.RenderAsync(cancellationToken)) _ = new SectionText("").StepsTo(lines);
+        foreach (var section in PageView.Above.Concat(view.Sections))
+        {
+            var html = await renderer.RenderAsync(section, cluster.Snapshot(), view);
+            _ = new SectionText("").StepsTo(html.Split('\n'));
+        }
     }
 
     public async Task SendAsync(
-        HttpContext context, PageView view, Func<bool> isLoggedIn, CancellationToken cancellationToken)
+        HttpContext context, PageView view, DashboardSession session, CancellationToken cancellationToken)
     {
         var past = view.At is { } at && revisions.Find(at) is { } moment
             ? await cluster.ReadAsync(moment, cancellationToken) : null;
-        var page = Join(view, past);
+        var page = Join(view, session, past);
         try
         {
             await using var browser = new StreamWriter(BodyOf(context));
             var texts = page.Sections.Select(section => new SectionText(section.Id)).ToList();
             var sentAt = time.GetUtcNow();
-            while (isLoggedIn())
+            while (session.IsActive)
             {
                 var sections = await page.RenderAsync(cancellationToken);
                 var steps = string.Concat(texts.Zip(sections, (text, lines) => text.StepsTo(lines)));
@@ -60,7 +63,7 @@ internal sealed class PageStream(
         {
             lock (_openByAddress)
             {
-                if (--page.ViewerCount == 0) _openByAddress.Remove(view.Address);
+                if (--page.ViewerCount == 0) _openByAddress.Remove((view.Address, session.Audience));
             }
         }
     }
@@ -77,14 +80,14 @@ internal sealed class PageStream(
         return new GZipStream(context.Response.Body, CompressionLevel.Fastest, leaveOpen: true);
     }
 
-    private OpenPage Join(PageView view, ClusterSnapshot? past)
+    private OpenPage Join(PageView view, DashboardSession session, ClusterSnapshot? past)
     {
         lock (_openByAddress)
         {
-            if (!_openByAddress.TryGetValue(view.Address, out var page))
+            if (!_openByAddress.TryGetValue((view.Address, session.Audience), out var page))
             {
-                page = new(view, () => past ?? cluster.Snapshot(), reader, renderer, time);
-                _openByAddress[view.Address] = page;
+                page = new(view, session.User, () => past ?? cluster.Snapshot(), reader, renderer, time);
+                _openByAddress[(view.Address, session.Audience)] = page;
             }
 
             page.ViewerCount++;

@@ -2,7 +2,9 @@ using System.Net.WebSockets;
 using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Login;
 using Microsoft.AspNetCore.Http;
@@ -23,42 +25,47 @@ internal sealed class ShellEndpoint(
     public async Task ServeAsync(HttpContext context)
     {
         if (!context.WebSockets.IsWebSocketRequest
-            || context.WebSockets.WebSocketRequestedProtocols is not [Protocol, var session]
-            || !login.IsSession(session))
+            || context.WebSockets.WebSocketRequestedProtocols is not [Protocol, var token])
         {
             context.Response.StatusCode = StatusCodes.Status401Unauthorized;
             return;
         }
 
+        using var session = await DashboardSession.OpenAsync(context, token, login, sources);
+        if (session is null) return;
+        var pod = ObjectAddresses.Find(context.Request.Query["at"].FirstOrDefault() ?? "", sources.Kinds());
         using var browser = await context.WebSockets.AcceptWebSocketAsync(Protocol);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         await using var check = time.CreateTimer(_ =>
         {
-            if (!login.IsSession(session)) linked.Cancel();
+            if (!session.IsActive || (pod is { } key && !session.User.May(Exec(key)))) linked.Cancel();
         }, null, SessionCheckInterval, SessionCheckInterval);
         try
         {
-            await RunAsync(context.Request.Query, browser, linked.Token);
+            var container = context.Request.Query["container"].FirstOrDefault() ?? "";
+            await RunAsync(session.User, pod, container, browser, linked.Token);
         }
         catch (Exception end) when (end is OperationCanceledException or WebSocketException)
         {
-            // The browser disconnected or logged out, or the server is shutting down.
+            // The browser disconnected, the user lost access, or the server is shutting down.
         }
     }
 
-    private async Task RunAsync(IQueryCollection query, WebSocket browser, CancellationToken cancellationToken)
+    private static DashboardPermission Exec(ResourceKey pod) => DashboardPermission.On("create", pod, "exec");
+
+    private async Task RunAsync(
+        IDashboardUser user, ResourceKey? target, string container, WebSocket browser,
+        CancellationToken cancellationToken)
     {
         try
         {
-            var (at, container) = (query["at"].FirstOrDefault() ?? "", query["container"].FirstOrDefault() ?? "");
-            if (ObjectAddresses.Find(at, sources.Kinds()) is not { } pod || pod.Resource != Pod.Resource)
+            if (target is not { } pod || pod.Resource != Pod.Resource)
             {
                 throw ApiErrors.BadRequest("\"at\" must be the address of a pod, such as /o/core/pods/shop/web-0");
             }
 
             // The page is line-oriented and does not support cursor movement.
-            await sources.Server.RunTerminalAsync(
-                pod, container, ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
+            await user.RunTerminalAsync(pod, container, ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
         }
         catch (ApiException rejection)
         {

@@ -23,9 +23,15 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <param name="about">A pod, or any object that owns pods.</param>
+    /// <exception cref="ApiException">403 if the user may not read these logs.</exception>
     public async Task SendAsync(
-        HttpContext context, ResourceKey about, Func<bool> isLoggedIn, CancellationToken cancellationToken)
+        HttpContext context, ResourceKey about, DashboardSession session, CancellationToken cancellationToken)
     {
+        // The pods of a workload are in its namespace, and those of a cluster-scoped object can be in any.
+        var permission = new DashboardPermission(
+            "get", Pod.Resource, about.Namespace, about.Resource == Pod.Resource ? about.Name : null, "log");
+        session.User.Require(permission);
+        var visible = new VisibleCluster(session.User);
         context.Response.ContentType = "application/x-ndjson";
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var lines = Channel.CreateBounded<LogLine>(WaitingLinesMax);
@@ -35,11 +41,11 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         var more = lines.Reader.WaitToReadAsync(linked.Token).AsTask();
         try
         {
-            while (isLoggedIn() && !linked.IsCancellationRequested)
+            while (session.IsActive && session.User.May(permission) && !linked.IsCancellationRequested)
             {
                 if (poll.IsCompleted)
                 {
-                    foreach (var pod in PodsOf(about)) ReadNewRuns(pod);
+                    foreach (var pod in PodsOf(visible.Of(cluster.Snapshot()), about)) ReadNewRuns(pod);
                     poll = Task.Delay(PollInterval, time, linked.Token);
                 }
 
@@ -76,8 +82,10 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         }
     }
 
-    private IEnumerable<Pod> PodsOf(ResourceKey about) =>
-        cluster.Snapshot().PodsOf(about).Where(pod => pod.IsBound).Take(PodsMax);
+    // An owner reference can name a UID in another namespace.
+    private static IEnumerable<Pod> PodsOf(ClusterSnapshot snapshot, ResourceKey about) => snapshot.PodsOf(about)
+        .Where(pod => pod.IsBound && (about.Namespace is null || about.Namespace == pod.Metadata.Namespace))
+        .Take(PodsMax);
 
     private async Task ReadAsync(
         Pod pod, string container, bool withPrevious, ChannelWriter<LogLine> lines, CancellationToken cancellationToken)

@@ -17,8 +17,9 @@ public interface IDashboardLogin
     /// </summary>
     string? Redeem(string ticket);
 
-    /// <summary>Returns whether a session is currently valid.</summary>
-    bool IsSession(string session);
+    /// <summary>Returns the opaque identity of the user who asked for the link, or null if the session is invalid.
+    /// </summary>
+    string? IdentityOf(string session);
 
     /// <summary>Logs out.</summary>
     void LogOut(string session);

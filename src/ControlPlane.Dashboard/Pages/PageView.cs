@@ -55,6 +55,9 @@ public sealed record PageView(
     /// <summary><see cref="Item"/> as YAML.</summary>
     public string? Yaml { get; init; }
 
+    /// <summary>Why the viewer may not see the object of a detail page, or null.</summary>
+    public string? Denial { get; init; }
+
     public string Title => About is { } key ? key.Name : Tab;
 
     /// <param name="address">The path and query.</param>

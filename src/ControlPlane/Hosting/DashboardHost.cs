@@ -23,19 +23,17 @@ internal sealed class DashboardHost : IAsyncDisposable
     private readonly WebApplication _app;
     private readonly CancellationTokenSource _stopping;
 
-    private readonly DashboardLogin _login;
-
-    private DashboardHost(WebApplication app, CancellationTokenSource stopping, DashboardLogin login)
+    private DashboardHost(WebApplication app, CancellationTokenSource stopping)
     {
         _app = app;
         _stopping = stopping;
-        _login = login;
     }
 
-    /// <summary>Creates a single-use login link.</summary>
+    /// <summary>Returns the login link for a ticket.</summary>
     /// <param name="host">A name or address of this host, used if the dashboard listens on a wildcard address.</param>
-    public Uri NewLink(string host) =>
-        new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{_login.IssueLink()}");
+    /// <param name="ticket">From <see cref="DashboardLogin"/>.</param>
+    public Uri LinkFor(string host, string ticket) =>
+        new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{ticket}");
 
     /// <exception cref="CommandException">The port is in use.</exception>
     public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
@@ -63,7 +61,8 @@ internal sealed class DashboardHost : IAsyncDisposable
         app.UseRouting();
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),
-                ReadYaml, new NodeDrain(api.Client), () => api.Revisions, new ServerAccess(api, store, identity)),
+                ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
+                new ServerAccess(api, store, identity)),
             identity.Dashboard, TimeProvider.System, stopping.Token);
         try
         {
@@ -76,7 +75,7 @@ internal sealed class DashboardHost : IAsyncDisposable
                 + "--dashboard-listen (port 0 is any free port).");
         }
 
-        return new(app, stopping, identity.Dashboard);
+        return new(app, stopping);
     }
 
     private static JsonObject ReadYaml(string text)

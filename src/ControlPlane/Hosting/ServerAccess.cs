@@ -1,7 +1,4 @@
-using System.Collections.Immutable;
-using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Commands;
 using ControlPlane.Dashboard.Cluster;
@@ -29,10 +26,6 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
     ];
 
     public string? WriterOf(long revision) => api.WriterOf(revision);
-
-    public Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command, WebSocket browser,
-        CancellationToken cancellationToken) =>
-        api.RunTerminalAsync(pod, container, command, browser, cancellationToken);
 
     private static string ExpiryOf(string pem)
     {

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
@@ -66,9 +67,10 @@ internal sealed class ServerHost : IAsyncDisposable
     /// <summary>The API's URL for clients on this host.</summary>
     public Uri Url => Addresses.ToClientUrl(_api.Addresses[0], "127.0.0.1");
 
-    /// <summary>Creates a single-use login link, or returns null if the dashboard is disabled.</summary>
+    /// <summary>Creates an administrator's login link, or returns null if the dashboard is disabled.</summary>
     /// <param name="host">A name or address at which the browser reaches this host.</param>
-    public Uri? NewDashboardLink(string host) => _dashboard?.NewLink(host);
+    public Uri? NewDashboardLink(string host) =>
+        _dashboard?.LinkFor(host, Identity.Dashboard.IssueAdministratorLink());
 
     /// <summary>The URL of the etcd API, or null if it is disabled.</summary>
     public Uri? EtcdUrl => _etcd?.Url;
@@ -102,7 +104,8 @@ internal sealed class ServerHost : IAsyncDisposable
             ServerHost? running = null;
             var heartbeats = new HeartbeatListener();
             var api = await ListenAsync(settings, identity, opened.Store, heartbeats,
-                host => running?.NewDashboardLink(host), log, cancellationToken);
+                (host, caller) => running?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
+                log, cancellationToken);
             var server = running = new ServerHost(opened, api, identity, settings, heartbeats, log);
             try
             {
@@ -198,7 +201,7 @@ internal sealed class ServerHost : IAsyncDisposable
 
     private static async Task<ApiServerHost> ListenAsync(
         ServerSettings settings, PkiDirectory identity, IReplicatedStore store, HeartbeatListener heartbeats,
-        Func<string, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
+        Func<string, Caller, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
     {
         try
         {

@@ -1,25 +1,61 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard.Login;
 
 namespace ControlPlane.Security;
 
 /// <summary>
-/// Issues the dashboard's login links and sessions. They are valid on every server and survive restarts.
+/// Issues the dashboard's login links and sessions, which carry their user's identity. They are valid on every server
+/// and survive restarts.
 /// </summary>
 internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvider time) : IDashboardLogin
 {
+    // The link on the server's console has no identity, which keeps it short.
+    private const string ConsoleIdentity = "";
+
     private static readonly TimeSpan LinkLifetime = TimeSpan.FromHours(1);
     private static readonly TimeSpan SessionLifetime = TimeSpan.FromHours(12);
 
-    private readonly SignedTickets _links = new(authority.DeriveKey("controlplane dashboard links"), time);
-    private readonly SignedTickets _sessions = new(authority.DeriveKey("controlplane dashboard sessions"), time);
+    // Servers without RBAC derive other keys. They must not accept these tickets, because they ignore the identity.
+    private readonly SignedTickets _links = new(authority.DeriveKey("controlplane dashboard user links"), time);
+    private readonly SignedTickets _sessions = new(authority.DeriveKey("controlplane dashboard user sessions"), time);
 
-    /// <summary>Issues the ticket for a new login link. It can be redeemed once per server.</summary>
-    public string IssueLink() => _links.Issue(LinkLifetime).Ticket;
+    /// <summary>Returns the user for the result of <see cref="IdentityOf"/>.</summary>
+    public static Caller CallerOf(string identity)
+    {
+        if (identity == ConsoleIdentity) return new("kubernetes-admin", [Caller.Masters, Caller.Authenticated]);
+        var user = JsonNode.Parse(identity);
+        return new(user.Text("name"), [.. user.Texts("groups")])
+        {
+            Uid = user.Text("uid"),
+            Credential = user.Text("credential"),
+            Extra = (user.Object("extra") ?? [])
+                .ToImmutableDictionary(entry => entry.Key, entry => entry.Value.Texts().ToImmutableArray()),
+        };
+    }
 
-    public string? Redeem(string ticket) => _links.Revoke(ticket) ? _sessions.Issue(SessionLifetime).Ticket : null;
+    /// <summary>Issues the ticket for a user's login link. It can be redeemed once per server.</summary>
+    public string IssueLink(Caller caller)
+    {
+        var user = new JsonObject { ["name"] = caller.Name };
+        user.SetTexts("groups", caller.Groups);
+        if (caller.Uid.Length > 0) user["uid"] = caller.Uid;
+        if (caller.Credential.Length > 0) user["credential"] = caller.Credential;
+        foreach (var (key, values) in caller.Extra) user.ObjectOrNew("extra").SetTexts(key, values);
+        return _links.Issue(LinkLifetime, user.ToJsonString()).Ticket;
+    }
 
-    public bool IsSession(string session) => _sessions.IsValid(session);
+    /// <summary>Issues an administrator's ticket, for the user who started the server.</summary>
+    public string IssueAdministratorLink() => _links.Issue(LinkLifetime, ConsoleIdentity).Ticket;
+
+    public string? Redeem(string ticket) => _links.PayloadOf(ticket) is { } identity && _links.Revoke(ticket)
+        ? _sessions.Issue(SessionLifetime, identity).Ticket
+        : null;
+
+    public string? IdentityOf(string session) => _sessions.PayloadOf(session);
 
     public void LogOut(string session) => _sessions.Revoke(session);
 }

@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
@@ -38,7 +39,7 @@ public sealed class DashboardTests
         Assert.Equal(HttpStatusCode.Unauthorized,
             (await dashboard.Browser.PostAsync("/login", new StringContent("guess"))).StatusCode);
 
-        var ticket = dashboard.Login.IssueLink();
+        var ticket = dashboard.Login.IssueAdministratorLink();
         await dashboard.LogInAsync(ticket);
         Assert.Equal(HttpStatusCode.Unauthorized,
             (await dashboard.Browser.PostAsync("/login", new StringContent(ticket))).StatusCode);
@@ -55,27 +56,27 @@ public sealed class DashboardTests
         var authority = CertificateAuthority.Create(time.GetUtcNow());
         var (one, other, stranger) = (new DashboardLogin(authority, time), new DashboardLogin(authority, time),
             new DashboardLogin(CertificateAuthority.Create(time.GetUtcNow()), time));
-        var session = one.Redeem(other.IssueLink())!;
-        Assert.True(one.IsSession(session));
-        Assert.True(other.IsSession(session));
-        Assert.False(stranger.IsSession(session));
-        Assert.Null(stranger.Redeem(one.IssueLink()));
+        var session = one.Redeem(other.IssueAdministratorLink())!;
+        Assert.NotNull(one.IdentityOf(session));
+        Assert.NotNull(other.IdentityOf(session));
+        Assert.Null(stranger.IdentityOf(session));
+        Assert.Null(stranger.Redeem(one.IssueAdministratorLink()));
         // Links and sessions are not interchangeable.
         Assert.Null(one.Redeem(session));
-        Assert.False(one.IsSession(one.IssueLink()));
+        Assert.Null(one.IdentityOf(one.IssueAdministratorLink()));
 
-        var link = one.IssueLink();
+        var link = one.IssueAdministratorLink();
         time.Advance(TimeSpan.FromHours(1));
         Assert.Null(one.Redeem(link));
         time.Advance(TimeSpan.FromHours(11));
-        Assert.False(one.IsSession(session));
+        Assert.Null(one.IdentityOf(session));
     }
 
     [Fact]
     public async Task A_new_pod_appears_live_and_its_status_is_HTML_escaped()
     {
         await using var dashboard = await TestDashboard.StartAsync();
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         using var live = new StreamReader(await dashboard.Browser.GetStreamAsync("/live?at=/work"));
         var pod = dashboard.Api.AddPod("seen", TestAgent.Sh("true"));
         dashboard.Api.Patch(new(Pod.Resource, "default", pod.Metadata.Name),
@@ -98,7 +99,7 @@ public sealed class DashboardTests
     public async Task Many_nodes_and_identical_pods_render_compactly(string address, string wanted, int cellCount)
     {
         await using var dashboard = await TestDashboard.StartAsync();
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         for (var node = 0; node <= 300; node++) dashboard.Api.Create(Node.Resource, Given.NodeDocument($"n{node}"));
         for (var pod = 0; pod < 4; pod++) dashboard.Api.AddPod($"p{pod}", TestAgent.Sh("true"));
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
@@ -119,7 +120,7 @@ public sealed class DashboardTests
     public async Task An_object_is_shown_as_it_is_but_not_the_values_of_a_secret(string address, string wanted)
     {
         await using var dashboard = await TestDashboard.StartAsync();
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         dashboard.Api.Create(Secret.Resource, new()
         {
             ["metadata"] = new JsonObject { ["name"] = "s" },
@@ -142,7 +143,7 @@ public sealed class DashboardTests
         // Times in URLs have a resolution of one second.
         var time = new FakeTimeProvider(new(2026, 12, 21, 12, 0, 0, TimeSpan.Zero));
         await using var dashboard = await TestDashboard.StartAsync(time);
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         var pod = dashboard.Api.AddPod("short", TestAgent.Sh("true"));
         time.Advance(TimeSpan.FromSeconds(2));
         var then = Timestamps.Format(time.GetUtcNow());
@@ -188,7 +189,7 @@ public sealed class DashboardTests
             + "'template':{'metadata':{'labels':{'app':'web'}},'spec':{'containers':[{'name':'c','image':'i'}]}}}}"));
         const string Web = "/o/apps/deployments/ns/web";
         Assert.Equal(HttpStatusCode.Unauthorized, (await dashboard.DoAsync(Web, "{'do':'restart'}")).StatusCode);
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
 
         Assert.Equal((200, "{\"text\":\"Done: Scale, web\",\"isDone\":true}"),
             await AskAsync(Web, "{'do':'scale','number':3}"));
@@ -226,7 +227,7 @@ public sealed class DashboardTests
     public async Task An_edit_is_shown_before_it_is_saved_and_keeps_what_others_wrote()
     {
         await using var dashboard = await TestDashboard.StartAsync();
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         const string Address = "/o/core/configmaps/ns/m";
         var made = dashboard.Api.Create(
             ConfigMap.Resource, Given.Parse("{'metadata':{'name':'m'},'data':{'a':'1','b':'1'}}"));
@@ -254,7 +255,7 @@ public sealed class DashboardTests
     public async Task Reverting_a_secret_change_hides_its_values_and_keeps_later_changes()
     {
         await using var dashboard = await TestDashboard.StartAsync();
-        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         const string Address = "/o/core/secrets/ns/s";
         var key = dashboard.Api.Create(
             Secret.Resource, Given.Parse("{'metadata':{'name':'s'},'data':{'a':'b2xk'}}")).Key;
@@ -276,7 +277,7 @@ public sealed class DashboardTests
     {
         await using var dashboard = await TestDashboard.StartAsync();
         await Assert.ThrowsAsync<WebSocketException>(() => OpenAsync("guess"));
-        var session = dashboard.Login.Redeem(dashboard.Login.IssueLink())!;
+        var session = dashboard.Login.Redeem(dashboard.Login.IssueAdministratorLink())!;
         using var shell = await OpenAsync(session);
         dashboard.Login.LogOut(session);
         await Assert.ThrowsAsync<WebSocketException>(
@@ -293,13 +294,30 @@ public sealed class DashboardTests
         }
     }
 
-    /// <summary>A stub whose shells only wait for input.</summary>
     private sealed class QuietServer : IServerAccess
     {
         public Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
         public string WriterOf(long revision) => $"writer {revision}";
+    }
+
+    /// <summary>An administrator who drains no nodes, and whose shells only wait for input.</summary>
+    private sealed class StubAdministrator(IResourceClient client) : IDashboardUser
+    {
+        public bool IsAdministrator => true;
+
+        public IResourceClient Client => client;
+
+        public INodeDrain Drain => throw new NotSupportedException();
+
+        public bool May(DashboardPermission permission) => true;
+
+        public ApiException DenialOf(DashboardPermission permission) => throw new NotSupportedException();
+
+        public ValueTask<bool> IsRevokedAsync(CancellationToken cancellationToken) => new(false);
+
+        public IDisposable? WatchRevocation(Action onRevoked) => null;
 
         public Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command,
             WebSocket browser, CancellationToken cancellationToken) =>
@@ -311,16 +329,6 @@ public sealed class DashboardTests
     {
         public IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
             PodLogQuery query, CancellationToken cancellationToken) => AsyncEnumerable.Empty<ReadOnlyMemory<byte>>();
-    }
-
-    /// <summary>A stub for tests that drain no nodes.</summary>
-    private sealed class NoDrain : INodeDrain
-    {
-        public Task<string> PlanAsync(string node, CancellationToken cancellationToken) =>
-            throw new NotSupportedException();
-
-        public Task<DrainStep> StepAsync(string node, CancellationToken cancellationToken) =>
-            throw new NotSupportedException();
     }
 
     private sealed class TestDashboard(
@@ -344,7 +352,7 @@ public sealed class DashboardTests
             app.UseWebSockets();
             app.MapDashboard(
                 new(api, new NoLogs(), () => KindTable.Served, document => document.ToJsonString(),
-                    text => JsonNode.Parse(text)!.AsObject(), new NoDrain(),
+                    text => JsonNode.Parse(text)!.AsObject(), _ => new StubAdministrator(api),
                     () => (1, api.Revision), new QuietServer()), login, time ?? TimeProvider.System, stopping.Token);
             await app.StartAsync();
             return new(app, api, login, stopping);

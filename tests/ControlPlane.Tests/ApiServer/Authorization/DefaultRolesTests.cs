@@ -3,7 +3,6 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
-using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.Tests.ApiServer.Writes;
 

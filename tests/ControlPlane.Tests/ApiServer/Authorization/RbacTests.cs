@@ -8,6 +8,7 @@ namespace ControlPlane.Tests.ApiServer.Authorization;
 /// <summary>Requests of users with roles. Each test has its own user, named like its namespace.</summary>
 public sealed class RbacTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
+    private const string Reviews = "/apis/authorization.k8s.io/v1";
     private const string WhoAmI = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 
     [Theory]
@@ -70,6 +71,21 @@ public sealed class RbacTests(ServerFixture server) : IClassFixture<ServerFixtur
         Assert.Equal(403, await user.CodeAsync("PUT", path, "metadata: {name: a}"));
         await server.GrantAsync(space, space, "apiGroups: ['*'], resources: [leases], verbs: [create]");
         Assert.Equal(201, await user.CodeAsync("PUT", path, "metadata: {name: a}"));
+    }
+
+    [Fact]
+    public async Task An_apply_that_creates_needs_the_create_permission()
+    {
+        var space = await server.NewNamespaceAsync();
+        using var user = server.As(space);
+        foreach (var (verb, code) in new[] { ("patch", 403), ("create", 201) })
+        {
+            await server.GrantAsync(space, space, $"apiGroups: [''], resources: [configmaps], verbs: [{verb}]");
+            var applied = await ServerFixture.SendAsync(
+                user, "PATCH", $"/api/v1/namespaces/{space}/configmaps/a?fieldManager=a",
+                RbacSetup.Json("apiVersion: v1, kind: ConfigMap, metadata: {name: a}"), "application/apply-patch+yaml");
+            Assert.Equal(code, applied.Code);
+        }
     }
 
     [Theory]
@@ -177,6 +193,30 @@ public sealed class RbacTests(ServerFixture server) : IClassFixture<ServerFixtur
         using var admin = server.Client(ServerFixture.AdminToken);
         admin.DefaultRequestHeaders.Add(header, "nobody");
         Assert.Equal(400, await admin.CodeAsync("GET", "/api/v1/secrets"));
+    }
+
+    [Fact]
+    public async Task Reviews_name_the_binding_and_stay_in_their_namespace()
+    {
+        var space = await server.NewNamespaceAsync();
+        var binding = (await server.BindAsync(space, space, "ClusterRole", "admin")).Split('/')[^1];
+        using var user = server.As(space);
+        var local = $"{Reviews}/namespaces/{space}/localsubjectaccessreviews";
+        var (_, review) = await user.ResponseAsync("POST", local, Question(space));
+        Assert.Equal(
+            $"RBAC: allowed by RoleBinding \"{binding}/{space}\" of ClusterRole \"admin\" to User \"{space}\"",
+            review.Text("status", "reason"));
+        Assert.Equal(422, await user.CodeAsync("POST", local, Question("default")));
+        Assert.Equal(403, await user.CodeAsync("POST", $"{Reviews}/subjectaccessreviews", Question(space)));
+        (_, review) = await server.Admin.ResponseAsync("POST", $"{Reviews}/subjectaccessreviews", Question("default"));
+        Assert.False(review.Flag("status", "allowed"));
+
+        (_, review) = await user.ResponseAsync(
+            "POST", $"{Reviews}/selfsubjectrulesreviews", $"spec: {{namespace: {space}}}");
+        Assert.Contains(review.Items("status", "resourceRules"), rule => rule.Texts("resources").Contains("secrets"));
+
+        string Question(string @namespace) =>
+            $"spec: {{user: {space}, resourceAttributes: {{verb: list, resource: pods, namespace: {@namespace}}}}}";
     }
 
     [Fact]

@@ -104,6 +104,28 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
         }
     }
 
+    [Fact]
+    public async Task Every_request_of_an_in_process_client_is_authorized_as_its_user()
+    {
+        var client = server.Host.Client.For(new("nobody", [Caller.Authenticated]));
+        var methods = typeof(InProcessClient).GetMethods()
+            .Where(method => method.Name.EndsWith("Async", StringComparison.Ordinal)).ToList();
+        Assert.NotEmpty(methods);
+        foreach (var method in methods)
+        {
+            var result = method.Invoke(client, [.. method.GetParameters().Select(one => Argument(one.ParameterType))]);
+            var error = await Assert.ThrowsAsync<ApiException>(
+                () => result as Task ?? ((IAsyncEnumerable<WatchEvent>)result!).FirstAsync().AsTask());
+            Assert.Equal(403, error.Status.Code);
+        }
+
+        static object? Argument(Type type) =>
+            type == typeof(ResourceKey) ? new ResourceKey(Pod.Resource, "default", "x")
+            : type == typeof(ResourceDescriptor) ? Pod.Resource
+            : type == typeof(ListQuery) ? ListQuery.All
+            : null;
+    }
+
     private static IEnumerable<(string Method, string Path)> RequestsFor(string root, JsonObject resource)
     {
         var scope = resource.Flag("namespaced") == true ? "/namespaces/default" : "";

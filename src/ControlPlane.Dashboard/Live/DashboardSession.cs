@@ -1,0 +1,54 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Dashboard.Login;
+using Microsoft.AspNetCore.Http;
+
+namespace ControlPlane.Dashboard.Live;
+
+/// <summary>The authenticated session of one request.</summary>
+internal sealed class DashboardSession : IDisposable
+{
+    private readonly IDashboardLogin _login;
+    private readonly string _token;
+    private readonly IDisposable? _revocation;
+    private volatile bool _isRevoked;
+
+    private DashboardSession(IDashboardLogin login, string token, string identity, IDashboardUser user)
+    {
+        (_login, _token, User) = (login, token, user);
+        Audience = user.IsAdministrator ? "" : identity;
+        _revocation = user.WatchRevocation(() => _isRevoked = true);
+    }
+
+    public IDashboardUser User { get; }
+
+    /// <summary>Equal for sessions that see the same pages.</summary>
+    public string Audience { get; }
+
+    /// <summary>False once the session has expired or was logged out, or its user was revoked.</summary>
+    public bool IsActive => !_isRevoked && _login.IdentityOf(_token) is not null;
+
+    /// <summary>Returns null, and sets the response's status code, if the token is not an active session.</summary>
+    public static async Task<DashboardSession?> OpenAsync(
+        HttpContext context, string token, IDashboardLogin login, DashboardSources sources)
+    {
+        try
+        {
+            if (login.IdentityOf(token) is { } identity && sources.UserOf(identity) is var user
+                && !await user.IsRevokedAsync(context.RequestAborted))
+            {
+                return new(login, token, identity, user);
+            }
+
+            context.Response.StatusCode = StatusCodes.Status401Unauthorized;
+        }
+        catch (ApiException unavailable)
+        {
+            context.Response.StatusCode = unavailable.Status.Code;
+        }
+
+        return null;
+    }
+
+    public void Dispose() => _revocation?.Dispose();
+}
