@@ -16,11 +16,11 @@ internal sealed record Availability(bool IsAvailable, string Reason, string Mess
 /// <summary>An APIService as it is stored.</summary>
 /// <param name="Backend">Its <c>Service</c> is null for a local APIService.</param>
 internal sealed record ApiService(
-    string Name, string Uid, RemoteApi Api, Backend Backend, Availability Availability);
+    string Name, string Uid, RemoteApi Api, BackendAddress Backend, Availability Availability);
 
 /// <summary>What this server last found out about an APIService.</summary>
 /// <param name="Resources">As in <see cref="RemoteApi"/>.</param>
-internal sealed record Probe(
+internal sealed record ProbeOutcome(
     ApiService Target, long Timestamp, Availability Availability, string? Resources = null, string? OpenApiUrl = null)
 {
     public bool IsAbout(ApiService service) => Target.Uid == service.Uid && Target.Backend == service.Backend;
@@ -38,7 +38,8 @@ internal sealed class ApiServiceRegistry(PipelineContext context)
     private readonly StoreCache<ImmutableArray<ApiService>> _services =
         new(context, [Resource], view => [.. context.Documents(view, Resource).Select(Read)]);
 
-    private volatile ImmutableDictionary<string, Probe> _probes = ImmutableDictionary<string, Probe>.Empty;
+    private volatile ImmutableDictionary<string, ProbeOutcome> _probes =
+        ImmutableDictionary<string, ProbeOutcome>.Empty;
 
     public ImmutableArray<ApiService> All => _services.Latest;
 
@@ -65,11 +66,11 @@ internal sealed class ApiServiceRegistry(PipelineContext context)
     public bool IsAvailable(ApiService service) =>
         service.Availability.IsAvailable || ProbeOf(service) is { Availability.IsAvailable: true };
 
-    public Probe? ProbeOf(ApiService service) =>
+    public ProbeOutcome? ProbeOf(ApiService service) =>
         _probes.GetValueOrDefault(service.Name) is { } probe && probe.IsAbout(service) ? probe : null;
 
     /// <summary>Stores new results and drops those of deleted APIServices.</summary>
-    public void Record(IEnumerable<Probe> probes) => _probes = _probes
+    public void Record(IEnumerable<ProbeOutcome> probes) => _probes = _probes
         .SetItems(probes.Select(probe => KeyValuePair.Create(probe.Target.Name, probe)))
         .RemoveRange(_probes.Keys.Except(All.Select(service => service.Name)));
 
@@ -82,7 +83,7 @@ internal sealed class ApiServiceRegistry(PipelineContext context)
             document.Text("metadata", "uid"),
             new(spec.Text("group"), spec.Text("version"), spec.Number("groupPriorityMinimum") ?? 0,
                 spec.Number("versionPriority") ?? 0, null, null),
-            Backend.Of(spec),
+            BackendAddress.Of(spec),
             new(condition.Text("status") == "True", condition.Text("reason"), condition.Text("message")));
     }
 

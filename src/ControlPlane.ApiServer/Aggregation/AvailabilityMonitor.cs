@@ -79,7 +79,7 @@ internal sealed partial class AvailabilityMonitor(
             .Select(probe => ReportAsync(probe, cancellationToken)));
     }
 
-    private async Task<Probe> ProbeAsync(ApiService service, CancellationToken cancellationToken)
+    private async Task<ProbeOutcome> ProbeAsync(ApiService service, CancellationToken cancellationToken)
     {
         if (service.Backend.Service is not { } target)
         {
@@ -110,7 +110,7 @@ internal sealed partial class AvailabilityMonitor(
                 : Result(false, "FailedDiscoveryCheck", $"failing or missing response: {failure.Message}");
         }
 
-        Probe Result(bool isAvailable, string reason, string message) =>
+        ProbeOutcome Result(bool isAvailable, string reason, string message) =>
             new(service, Time.GetTimestamp(), new(isAvailable, reason, message));
     }
 
@@ -144,7 +144,7 @@ internal sealed partial class AvailabilityMonitor(
         }
     }
 
-    private Task ReportAsync(Probe probe, CancellationToken cancellationToken) => pipeline.ChangeAsync(
+    private Task ReportAsync(ProbeOutcome probe, CancellationToken cancellationToken) => pipeline.ChangeAsync(
         new(ApiServiceRegistry.Resource, null, probe.Target.Name), "status",
         new(Caller.Server, FieldValidation.Ignore, DryRun: false, []), existing =>
         {

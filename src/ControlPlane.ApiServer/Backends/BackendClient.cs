@@ -33,7 +33,7 @@ internal sealed class BackendClient(TimeProvider time)
     /// <returns>The body of a successful response.</returns>
     /// <exception cref="BackendException">The call failed or timed out.</exception>
     public Task<byte[]> PostAsync(
-        Backend backend, ReadOnlyMemory<byte> json, TimeSpan timeout, CancellationToken cancellationToken) =>
+        BackendAddress backend, ReadOnlyMemory<byte> json, TimeSpan timeout, CancellationToken cancellationToken) =>
         CallAsync(backend, null, HttpMethod.Post, $"{backend.Url}?timeout={(int)timeout.TotalSeconds}s", request =>
         {
             request.Content = new ReadOnlyMemoryContent(json);
@@ -44,7 +44,7 @@ internal sealed class BackendClient(TimeProvider time)
     /// <param name="path">Appended to the backend's URL.</param>
     /// <exception cref="BackendException">The call failed or timed out.</exception>
     public Task<byte[]> GetAsync(
-        Backend backend,
+        BackendAddress backend,
         SslStreamCertificateContext? identity,
         string path,
         Action<HttpRequestHeaders> addHeaders,
@@ -57,7 +57,7 @@ internal sealed class BackendClient(TimeProvider time)
     /// <summary>Returns a backend's connection pool, for immediate use. The caller must not dispose it.</summary>
     /// <param name="identity">The client certificate, or null.</param>
     /// <exception cref="BackendException">The backend's <c>caBundle</c> is invalid.</exception>
-    public HttpMessageInvoker PoolOf(Backend backend, SslStreamCertificateContext? identity)
+    public HttpMessageInvoker PoolOf(BackendAddress backend, SslStreamCertificateContext? identity)
     {
         var key = new PoolKey(backend with { Url = "" }, identity);
         lock (_lock)
@@ -79,7 +79,7 @@ internal sealed class BackendClient(TimeProvider time)
     }
 
     private async Task<byte[]> CallAsync(
-        Backend backend,
+        BackendAddress backend,
         SslStreamCertificateContext? identity,
         HttpMethod method,
         string url,
@@ -153,5 +153,5 @@ internal sealed class BackendClient(TimeProvider time)
         return new(handler);
     }
 
-    private sealed record PoolKey(Backend Backend, SslStreamCertificateContext? Identity);
+    private sealed record PoolKey(BackendAddress Backend, SslStreamCertificateContext? Identity);
 }

@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Backends;
 internal static class BackendTrust
 {
     /// <exception cref="BackendException">The bundle contains no certificate.</exception>
-    public static SslClientAuthenticationOptions OptionsOf(Backend backend)
+    public static SslClientAuthenticationOptions OptionsOf(BackendAddress backend)
     {
         if (backend.SkipsVerification)
         {

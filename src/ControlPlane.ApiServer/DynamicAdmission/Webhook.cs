@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 
@@ -19,9 +20,9 @@ internal sealed class Webhook(ResourceDescriptor resource, string configuration,
 
     public AdmissionExpressions Conditions { get; } = AdmissionExpressions.Compile(document);
 
-    public Backend Backend { get; } = Backend.Of(document.Object("clientConfig"));
+    public BackendAddress Backend { get; } = BackendAddress.Of(document.Object("clientConfig"));
 
-    public TimeSpan Timeout { get; } = TimeSpan.FromSeconds(document.Number("timeoutSeconds") ?? 10);
+    public TimeSpan Timeout { get; } = Saturating.Seconds(document.Number("timeoutSeconds") ?? 10);
 
     public bool IgnoresFailure { get; } = document.Text("failurePolicy") == "Ignore";
 

@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Context;
@@ -56,7 +56,8 @@ internal sealed class WebhookAdmission(
 
     public override async ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
-        if (WebhooksFor(request) is not [_, ..] all || IsPluginCode(request)) return;
+        // Plug-ins run on the servers, so the right to configure webhooks must not include changing them.
+        if (WebhooksFor(request) is not [_, ..] all || PluginSecretAdmission.IsPlugin(request)) return;
         var reviewed = new ReviewedRequest(request, context, authorizer);
         // Reinvocable webhooks that have been called, and those among them that have not seen the latest change.
         var (called, outdated) = (new HashSet<Webhook>(), new HashSet<Webhook>());
@@ -83,10 +84,9 @@ internal sealed class WebhookAdmission(
                 outdated.UnionWith(called);
             }
 
-            // Nor may a webhook rename another Secret into one.
-            if (IsPluginCode(request))
+            if (PluginSecretAdmission.IsPlugin(request))
             {
-                throw webhook.Failure($"admission webhook \"{webhook.Name}\" gave the Secret the name of a plug-in");
+                throw webhook.Failure($"admission webhook \"{webhook.Name}\" turned the Secret into a plug-in");
             }
 
             if (webhook.IsReinvoked) called.Add(webhook);
@@ -108,10 +108,6 @@ internal sealed class WebhookAdmission(
             throw new ApiException(denial);
         }
     }
-
-    // Plug-ins run on the servers, so the right to configure webhooks must not include changing them.
-    private static bool IsPluginCode(AdmissionRequest request) => request.Resource == Secret.Resource
-        && request.Namespace == "kube-system" && request.Name.StartsWith("plugin.", StringComparison.Ordinal);
 
     private static ResourceDescriptor? Match(Webhook webhook, ReviewedRequest request)
     {

@@ -12,14 +12,18 @@ namespace ControlPlane.ApiServer.Admission.Tenancy;
 /// </summary>
 internal sealed class PluginSecretAdmission : AdmissionPlugin
 {
+    /// <summary>Returns whether a request is for a Secret that holds a plug-in, before or after the write.</summary>
+    /// <remarks>The leader finds a plug-in by its type, and reads its chunks by name.</remarks>
+    public static bool IsPlugin(AdmissionRequest request) =>
+        request.Resource == Secret.Resource && request.Namespace == "kube-system"
+        && (request.Name.StartsWith("plugin.", StringComparison.Ordinal)
+            || HasPluginType(request.Object) || HasPluginType(request.OldObject));
+
     public override bool Handles(in AdmissionTarget target) => target.Resource == Secret.Resource;
 
     public override void Validate(AdmissionRequest request)
     {
-        if (request.Namespace != "kube-system" || request.Caller.IsIn(Caller.Masters)) return;
-        // The leader finds a plug-in by its type, and reads its chunks by name.
-        if (request.Name.StartsWith("plugin.", StringComparison.Ordinal)
-            || HasPluginType(request.Object) || HasPluginType(request.OldObject))
+        if (IsPlugin(request) && !request.Caller.IsIn(Caller.Masters))
         {
             throw ApiErrors.Forbidden(Secret.Resource, request.Name, "Secrets in kube-system named plugin.* or of type "
                 + $"controlplane.dev/plugin hold code that runs on the servers; only {Caller.Masters} may write them");

@@ -75,6 +75,7 @@ public sealed class AggregationTests : IAsyncLifetime
         Assert.Equal(400, (await SendAsync("GET", $"{Api}/widgets/a%2Fb")).Code);
         _http.DefaultRequestHeaders.Authorization = new("Bearer", "joe");
         Assert.Equal(403, (await SendAsync("GET", $"{Api}/widgets")).Code);
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", "alice");
 
         var (headers, certificate) = Assert.Single(seen);
         Assert.Equal("alice", Assert.Single(headers["x-remote-user"]));

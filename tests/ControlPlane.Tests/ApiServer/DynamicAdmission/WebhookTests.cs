@@ -139,7 +139,7 @@ public sealed class WebhookTests : IAsyncLifetime
     [Theory]
     [InlineData("""[{"op":"remove","path":"/absent"}]""")]
     [InlineData("""[{"op":"add","path":"/data","value":7}]""")]
-    [InlineData("""[{"op":"add","path":"/metadata","value":7}]""")]
+    [InlineData("""[{"op":"add","path":"/metadata/labels","value":7}]""")]
     [InlineData("""[{"op":"add","path":"/kind","value":"Secret"}]""")]
     [InlineData("""[{"op":"add","path":"/metadata/namespace","value":"kube-system"}]""")]
     public async Task A_patch_that_breaks_the_object_fails_even_if_failures_are_ignored(string patch)
@@ -230,17 +230,18 @@ public sealed class WebhookTests : IAsyncLifetime
             ("Scale", 1), (request.Text("oldObject", "kind"), request.Number("oldObject", "spec", "replicas")));
     }
 
-    [Fact]
-    public async Task A_mutating_webhook_can_neither_see_nor_create_the_code_of_a_plugin()
+    [Theory]
+    [InlineData("""[{"op":"replace","path":"/metadata/name","value":"plugin.b"}]""")]
+    [InlineData("""[{"op":"add","path":"/type","value":"controlplane.dev/plugin"}]""")]
+    public async Task A_mutating_webhook_can_neither_see_nor_create_the_code_of_a_plugin(string patch)
     {
         const string Secrets = "metadata: {namespace: kube-system}";
         await _api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        var rename = FakeBackend.Patched("""[{"op":"replace","path":"/metadata/name","value":"plugin.b"}]""");
-        await MutatingAsync($"{_backend.Webhook("a", rename)}, {Everything}");
+        await MutatingAsync($"{_backend.Webhook("a", FakeBackend.Patched(patch))}, {Everything}");
         await _api.CreateAsync(Secret.Resource, "plugin.a", Secrets);
         Assert.Equal("", Calls);
         Assert.Contains(
-            "name of a plug-in", (await RejectedAsync(_api.CreateAsync(Secret.Resource, "b", Secrets))).Message);
+            "into a plug-in", (await RejectedAsync(_api.CreateAsync(Secret.Resource, "b", Secrets))).Message);
     }
 
     internal static async Task<ApiStatus> RejectedAsync(Task write) =>

@@ -10,10 +10,10 @@ internal sealed record ServiceTarget(string Namespace, string Name, int Port);
 /// <param name="Url">The URL without a query. The server's certificate must be valid for its host.</param>
 /// <param name="Service">The Service to dial instead of the URL's host, or null.</param>
 /// <param name="CaBundle">The trusted certificates as base64 of PEM, or "" for the system's roots.</param>
-internal sealed record Backend(string Url, ServiceTarget? Service, string CaBundle, bool SkipsVerification)
+internal sealed record BackendAddress(string Url, ServiceTarget? Service, string CaBundle, bool SkipsVerification)
 {
     /// <summary>Reads a webhook's <c>clientConfig</c> or an APIService's <c>spec</c>.</summary>
-    public static Backend Of(JsonObject? config)
+    public static BackendAddress Of(JsonObject? config)
     {
         var (bundle, isInsecure) = (config.Text("caBundle"), config.Flag("insecureSkipTLSVerify") == true);
         if (config.Object("service") is not { } service) return new(config.Text("url"), null, bundle, isInsecure);
