@@ -308,3 +308,62 @@ spec:
     d0V2UUNjUUM4UzJ0YWg5CktCdFpxU0dUVmtiek5FbG5Xd04xUXB0NmsyUFFlanJuMHZ0OWUyVnlvUUVsb0FBd0NnWUlLb1pJemow\
     RUF3SUQKUndBd1JBSWdNR1Q3NnhrdCtmZ3NvL0FmTHN1N1M4eEMvS3J2ckxSNjIvYlhZdEIwQUxRQ0lBKzRIcU1KUko1SgppdlpB\
     MWY0VmZ4dkllSnQ5WGJoS0JPZzdCa0RTZG9yNgotLS0tLUVORCBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0K"
+---
+# The webhooks and policies match no other seed.
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+metadata: {name: hooks}
+webhooks:
+- name: mutate.example.com
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  reinvocationPolicy: IfNeeded
+  timeoutSeconds: 5
+  clientConfig: {service: {namespace: a, name: b, path: /mutate, port: 8443}}
+  matchConditions: [{name: named, expression: "request.name != 'a'"}]
+  rules: [{apiGroups: [example.com], apiVersions: [v1], operations: [CREATE], resources: [widgets], scope: Namespaced}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: hooks}
+webhooks:
+- name: validate.example.com
+  admissionReviewVersions: [v1, v1beta1]
+  sideEffects: NoneOnDryRun
+  failurePolicy: Ignore
+  matchPolicy: Exact
+  clientConfig: {url: "https://127.0.0.1/validate"}
+  namespaceSelector: {matchLabels: {a: b}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: policy}
+spec:
+  paramKind: {apiVersion: v1, kind: ConfigMap}
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [example.com], apiVersions: [v1], operations: [UPDATE], resources: ["*"], resourceNames: [a]}
+  variables: [{name: size, expression: object.spec.size}]
+  validations:
+  - {expression: variables.size < int(params.data.max), message: large, messageExpression: "'a'", reason: Forbidden}
+  auditAnnotations: [{key: size, valueExpression: "'a'"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: policy}
+spec:
+  policyName: policy
+  validationActions: [Deny]
+  paramRef: {name: limits, namespace: a, parameterNotFoundAction: Allow}
+  matchResources: {objectSelector: {matchLabels: {a: b}}}
+---
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: v1.reports.example.com}
+spec:
+  group: reports.example.com
+  version: v1
+  groupPriorityMinimum: 1000
+  versionPriority: 15
+  insecureSkipTLSVerify: true
+  service: {namespace: a, name: b, port: 8443}
