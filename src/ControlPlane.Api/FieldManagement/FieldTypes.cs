@@ -69,8 +69,9 @@ internal static class FieldTypes
         Default = field.NewDefault(),
         IsImplicit = field.Default is { } value
             ? value.ValueKind == JsonValueKind.Object || value.GetRawText() is "\"\"" or "0" or "false"
-            // The times of conditions are structs, which Go serializes as null when they are unset.
-            : field.IsRequired
+            // The times of conditions are structs, which Go serializes as null when they are unset. An IPAddress's
+            // parentRef is required, but omitted when it is unset.
+            : (field.IsRequired && field.Name != "parentRef")
                 || field.Name is "lastProbeTime" or "lastTransitionTime" or "lastUpdateTime" or "lastHeartbeatTime",
     };
 

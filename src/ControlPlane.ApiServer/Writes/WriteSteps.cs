@@ -37,6 +37,7 @@ internal static class WriteSteps
         FieldTracking.RemoveCopied(draft);
         Clean(draft);
         Default(context, draft);
+        if (draft.OldObject is null) RemoveServerMetadata(draft.Document.Metadata());
         FieldTracking.Record(draft, context.Now);
     }
 
@@ -188,7 +189,12 @@ internal static class WriteSteps
 
         metadata["uid"] = uid;
         metadata["creationTimestamp"] = Timestamps.Format(context.Now);
-        // Only the server may set these.
+        // Again, since admission may have added them.
+        RemoveServerMetadata(metadata);
+    }
+
+    private static void RemoveServerMetadata(JsonObject metadata)
+    {
         foreach (var name in (ReadOnlySpan<string>)
             ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "generation"])
         {

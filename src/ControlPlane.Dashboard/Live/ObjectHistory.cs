@@ -72,6 +72,7 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
         var metadata = document.Metadata();
         metadata.Remove("resourceVersion");
         metadata.Remove("generation");
+        metadata.Remove("managedFields");
 
         // Ensure that the map exists, so that a patch removes individual entries and never the whole map.
         metadata.ObjectOrNew("labels");

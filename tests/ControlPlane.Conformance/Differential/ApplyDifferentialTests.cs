@@ -27,10 +27,16 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
         await _servers.StartAsync();
         await _servers.CreateAsync(
             Seeds.Parse($"{{apiVersion: v1, kind: Namespace, metadata: {{name: {Namespace}}}}}"));
-        foreach (var definition in ApplyTemplates.Definitions()) await _servers.CreateAsync(definition);
-        await Eventually.BecomesAsync(
-            () => _servers.SendAsync(HttpMethod.Get, "/apis/apply.test/v2/gadgets", null),
-            both => both.Real.IsSuccess && both.Ours.IsSuccess, TimeSpan.FromSeconds(60));
+        foreach (var definition in ApplyTemplates.Definitions())
+        {
+            await _servers.CreateAsync(definition);
+            var path = ServerPair.ResourceOf(definition).Path(null, definition.Text("metadata", "name"));
+            await Eventually.BecomesAsync(
+                () => _servers.SendAsync(HttpMethod.Get, path, null),
+                both => both.Real.Body.Items("status", "conditions").Any(
+                    condition => condition.Text("type") == "Established" && condition.Text("status") == "True"),
+                TimeSpan.FromSeconds(60));
+        }
 
         var failures = new ConcurrentBag<string>();
         await Parallel.ForAsync(0, SeedCount, new ParallelOptions { MaxDegreeOfParallelism = 12 }, async (seed, _) =>

@@ -92,7 +92,7 @@ public sealed class DifferentialTests(SharedServers shared, ITestOutputHelper ou
         }
 
         static bool OwnsMetadata(Response response) => response.Body.Items("metadata", "managedFields").Any(entry =>
-            entry.Text("manager") == "unknown" && entry.Text("subresource") == "status"
+            entry.Text("manager") == "kubernetes-csharp" && entry.Text("subresource") == "status"
             && entry.At("fieldsV1", "f:metadata") is not null);
 
         static bool Changed(Response response) => response.Body.Text("metadata", "labels", "x") == "z"

@@ -10,7 +10,8 @@ internal static partial class StoredForms
     public static string? FirstDifference(JsonObject real, JsonObject ours)
     {
         var (expected, actual) = (Leaves(real, "").ToDictionary(), Leaves(ours, "").ToDictionary());
-        var path = expected.Keys.Union(actual.Keys)
+        // A known difference in managedFields must not hide one in the object.
+        var path = expected.Keys.Union(actual.Keys).OrderBy(key => key.StartsWith(".metadata.managedFields"))
             .FirstOrDefault(key => expected.GetValueOrDefault(key) != actual.GetValueOrDefault(key));
         return path is null
             ? null

@@ -36,7 +36,9 @@ public sealed class FastPathTests
         var random = new Random(seed);
         var pod = await api.CreateAsync(Pod.Resource, $"p{seed}",
             $"metadata: {{{Maybe($"annotations: {{a: \"{Word()}\"}}")}}}, spec: {{containers: [{{name: c, image: i"
-                + $"{Maybe($", args: [\"{Word()}\"]")}{Maybe(", resources: {requests: {cpu: 1}}")}}}]}}");
+                + $"{Maybe($", args: [\"{Word()}\"]")}{Maybe(", resources: {requests: {cpu: 1}}")}}}]}}",
+            // With a manager, the pod has managedFields.
+            TestPipeline.Request(seed % 2 == 0 ? null : new("user", [Caller.Masters])));
         var outcomes = new List<string>();
         for (var step = 0; step < 5; step++)
         {

@@ -3,9 +3,15 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Commands;
+using ControlPlane.Tests.ApiServer.Authorization;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 
@@ -33,6 +39,47 @@ public sealed class ServerSideApplyTests(ServerFixture server) : IClassFixture<S
         Assert.Equal("""{"a":"2","c":"1"}""", result!["data"]!.ToJsonString());
         Assert.Equal("""{"f:data":{"f:a":{}}}""", FieldsOf(result, "two"));
         Assert.Equal("managedFields", result.Object("metadata")!.Last().Key);
+    }
+
+    [Fact]
+    public async Task An_apply_needs_the_create_permission_only_if_it_creates()
+    {
+        var @namespace = await server.NewNamespaceAsync();
+        var path = $"/api/v1/namespaces/{@namespace}/configmaps/c";
+        await server.GrantAsync("patcher", @namespace, "apiGroups: [''], resources: [configmaps], verbs: [patch]");
+        using var user = server.As("patcher");
+        var (code, denial) = await ApplyAsUserAsync();
+        Assert.Equal(403, code);
+        Assert.Contains("cannot create", denial.Text("message"));
+        await ApplyAsync(path, "admin", Map("b: '1'"));
+        Assert.Equal(200, (await ApplyAsUserAsync()).Code);
+
+        Task<(int Code, JsonNode? Response)> ApplyAsUserAsync() =>
+            ServerFixture.SendAsync(user, "PATCH", path + "?fieldManager=m", Map("a: '1'"), ApplyType);
+    }
+
+    [Fact]
+    public async Task The_command_line_moves_from_client_side_apply_and_removes_omitted_fields()
+    {
+        using var connection = new ApiConnection(
+            ClientConfig.ForToken(server.Address.ToString(), ServerFixture.AdminToken));
+        var @namespace = await server.NewNamespaceAsync();
+        await RunAsync(new(), "a: '1', b: '1'");
+        var applied = await RunAsync(new(IsServerSide: true), "a: '2'");
+        Assert.Equal("""{"a":"2"}""", applied["data"]!.ToJsonString());
+        Assert.Equal("2", LastApplied.Of(applied).Text("data", "a"));
+
+        var conflict = await Assert.ThrowsAsync<ApiException>(() => RunAsync(new(true, false, "other"), "a: '3'"));
+        Assert.StartsWith("x.yaml:3: Apply failed with 1 conflict", conflict.Message);
+        Assert.Contains("--force-conflicts", ErrorFormatter.Of(conflict.Status));
+        Assert.Equal("3", (await RunAsync(new(true, true, "other"), "a: '3'")).Text("data", "a"));
+
+        async Task<JsonObject> RunAsync(ApplyMode mode, string data)
+        {
+            var document = YamlDocuments.Read(Map(data) + "\nmetadata: {name: c}", "x.yaml")[0];
+            var applier = new Applier(new HttpResourceClient(connection), new(connection), @namespace) { Mode = mode };
+            return (await applier.ApplyAsync(new((JsonObject)document.Root, document), default)).Object.ToDocument();
+        }
     }
 
     [Fact]
