@@ -19,7 +19,7 @@ internal sealed class ResetFields
     private static readonly ResetFields MetadataAndSpec = new("metadata spec");
     private static readonly ResetFields DeploymentStatus = new("metadata.labels spec");
     private static readonly ResetFields PodStatus = new("metadata.deletionTimestamp metadata.ownerReferences spec");
-    private static readonly ResetFields RequestStatus = new("spec status.conditions");
+    private static readonly ResetFields RequestStatus = new("metadata spec status.conditions");
     private static readonly ResetFields Approval = new("spec status.certificate");
     private static readonly ResetFields Resize = new("metadata status");
 
@@ -43,7 +43,7 @@ internal sealed class ResetFields
             "Deployment" => DeploymentStatus,
             "CertificateSigningRequest" => RequestStatus,
             "APIService" or "CustomResourceDefinition" or "FlowSchema" or "PriorityLevelConfiguration"
-                or "ResourceClaim" or "ValidatingAdmissionPolicy" or "VolumeAttachment" => MetadataAndSpec,
+                or "ValidatingAdmissionPolicy" or "VolumeAttachment" => MetadataAndSpec,
             _ => Spec,
         },
         "approval" => Approval,
