@@ -51,7 +51,8 @@ internal sealed class RbacAdmission(ClusterAuthorizer authorizer) : AdmissionPlu
 
     private void CheckRole(AdmissionRequest request)
     {
-        var escalate = AccessRequest.For("escalate", request.Resource, request.Namespace, request.Name);
+        // As for the verb create, resourceNames cannot match a POST, whose path has no name.
+        var escalate = AccessRequest.For("escalate", request.Resource, request.Namespace, request.PathName);
         if (authorizer.Allows(request.Caller, escalate)) return;
         RequireHeld(request, PolicyRules.Of(request.Object!), escalate);
         if ((request.Object.Object("aggregationRule") ?? request.OldObject.Object("aggregationRule")) is null) return;
@@ -77,7 +78,7 @@ internal sealed class RbacAdmission(ClusterAuthorizer authorizer) : AdmissionPlu
     private void RequireHeld(AdmissionRequest request, ImmutableArray<PolicyRule> rules, in AccessRequest exemption)
     {
         var remedy = $"ask an administrator to write it, or for the verb \"{exemption.Verb}\" on {exemption.Resource}"
-            + $" \"{exemption.Name}\"";
+            + (exemption.Name is null ? "" : $" \"{exemption.Name}\"");
         if (rules.Sum(rule => rule.PermissionCount()) > PermissionCountMax)
         {
             throw ApiErrors.Forbidden(request.Resource, request.Name, "the rules combine to more than"

@@ -45,13 +45,13 @@ internal sealed class ServerPair : IAsyncDisposable
     /// </summary>
     /// <param name="type">Overrides the Content-Type.</param>
     public async Task<(Response Real, Response Ours)> SendAsync(
-        HttpMethod method, string path, JsonNode? body, string? type = null)
+        HttpMethod method, string path, JsonNode? body, string? type = null, (string, string)[]? headers = null)
     {
         var json = body?.ToJsonString();
         type ??= method != HttpMethod.Patch ? "application/json"
             : body is JsonArray ? "application/json-patch+json"
             : "application/merge-patch+json";
-        var both = await Task.WhenAll(_ports.Select(port => SendAsync(port, method, path, json, type)));
+        var both = await Task.WhenAll(_ports.Select(port => SendAsync(port, method, path, json, type, headers)));
         return (both[0], both[1]);
     }
 
@@ -82,7 +82,7 @@ internal sealed class ServerPair : IAsyncDisposable
             --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/16 --allow-privileged
             --tls-cert-file=s/pki/server.crt --tls-private-key-file=s/pki/server.key --client-ca-file=s/pki/ca.crt
             --service-account-key-file=s/pki/server.crt --service-account-signing-key-file=s/pki/server.key
-            --service-account-issuer=https://kubernetes.default.svc
+            --service-account-issuer=https://kubernetes.default.svc --authorization-mode=RBAC
             """.Split(' ', '\n'));
         _processes.Push(real);
         await real.WaitForLineAsync("Serving securely", StartTimeout);
@@ -96,9 +96,11 @@ internal sealed class ServerPair : IAsyncDisposable
         await SendAsync(HttpMethod.Delete, "/apis/storage.k8s.io/v1/storageclasses/local", null);
     }
 
-    private async Task<Response> SendAsync(int port, HttpMethod method, string path, string? json, string type)
+    private async Task<Response> SendAsync(
+        int port, HttpMethod method, string path, string? json, string type, (string, string)[]? headers = null)
     {
         using var request = new HttpRequestMessage(method, $"https://127.0.0.1:{port}{path}");
+        foreach (var (name, value) in headers ?? []) request.Headers.Add(name, value);
         if (json is not null) request.Content = new StringContent(json, new MediaTypeHeaderValue(type));
         using var response = await _client!.HttpClient.SendAsync(request);
         return new((int)response.StatusCode, JsonNode.Parse(await response.Content.ReadAsStringAsync())!.AsObject());
