@@ -1,0 +1,16 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: widgets}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: widgets}
+rules:
+- {apiGroups: [example.com, reports.example.com], resources: ["*"], verbs: [get, list, watch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: widgets}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: widgets}
+subjects:
+- {kind: ServiceAccount, name: widgets, namespace: "{{ .Release.Namespace }}"}
