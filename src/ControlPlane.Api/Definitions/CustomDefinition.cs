@@ -21,6 +21,9 @@ public sealed class CustomDefinition
         Name = document.Text("metadata", "name");
         Fingerprint = $"{document.Text("metadata", "uid")}/{document.Number("metadata", "generation")}";
         IsTerminating = document.At("metadata", "deletionTimestamp") is not null;
+        ConversionWebhook = document.Text("spec", "conversion", "strategy") == "Webhook"
+            ? document.Object("spec", "conversion", "webhook")?.ToJsonString()
+            : null;
         var versions = document.Items("spec", "versions").ToList();
         var made = versions.ConvertAll(version => CreateDescriptor(document, version, outline.SchemaOf(version)));
         Stored = made[Math.Max(0, versions.FindIndex(version => version.Flag("storage") == true))];
@@ -38,6 +41,9 @@ public sealed class CustomDefinition
 
     /// <summary>Whether the spec may have changed since the definition was created.</summary>
     internal bool HasChanged { get; }
+
+    /// <summary>The JSON of <c>spec.conversion.webhook</c>, or null if the strategy is <c>None</c>.</summary>
+    internal string? ConversionWebhook { get; }
 
     /// <summary>
     /// Whether the definition is being deleted. Its objects are deleted first, and new ones are rejected.

@@ -42,6 +42,9 @@ public sealed class CustomKind : ICustomKind
     /// <summary>The fields that back <c>/scale</c>, or null if the kind has no scale subresource.</summary>
     public ScalePaths? Scale { get; }
 
+    /// <summary>The JSON of <c>spec.conversion.webhook</c>, or null if the strategy is <c>None</c>.</summary>
+    public string? ConversionWebhook => _definition.ConversionWebhook;
+
     internal VersionSchema Schema { get; }
 
     internal KindRules Rules { get; }

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -49,6 +50,9 @@ internal class AdmissionRequest(AdmissionTarget target, Caller caller, StoreView
 
     /// <summary>The revision of <see cref="OldObject"/>, or 0. Its document may lack a resourceVersion.</summary>
     public long OldRevision { get; init; }
+
+    /// <summary>Converts the objects to other versions, if their kind has a conversion webhook.</summary>
+    public WriteConversion? Conversion { get; set; }
 
     public bool DryRun { get; init; }
 

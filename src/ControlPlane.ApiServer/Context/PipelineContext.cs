@@ -2,6 +2,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
+using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
@@ -31,6 +32,8 @@ internal sealed record PipelineContext(
 
     /// <summary>Calls webhooks and aggregated APIs.</summary>
     public BackendClient Backends { get; } = new(Time);
+
+    public ConversionWebhooks Conversions => field ??= new(Backends);
 
     /// <summary>The current time, truncated to whole seconds like object timestamps.</summary>
     public DateTimeOffset Now

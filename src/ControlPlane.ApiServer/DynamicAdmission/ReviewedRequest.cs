@@ -72,6 +72,10 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
         request.Normalize();
     }
 
+    /// <summary>Runs a step that reads or replaces the objects, calling their conversion webhook if needed.</summary>
+    public ValueTask<T> ConvertingAsync<T>(Func<T> step, CancellationToken cancellationToken) =>
+        request.Conversion?.RunAsync(step, cancellationToken) ?? new(step());
+
     /// <summary>Returns an <c>AdmissionRequest</c> without its UID and objects.</summary>
     public JsonObject Describe(ResourceDescriptor version)
     {
@@ -119,9 +123,10 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
         string? Get(string key) => check.GetValueOrDefault(key) is { Length: > 0 } value ? value : null;
     }
 
-    private static JsonObject Convert(JsonObject document, ResourceDescriptor from, ResourceDescriptor to)
+    private JsonObject Convert(JsonObject document, ResourceDescriptor from, ResourceDescriptor to)
     {
         if (from == to) return document;
+        if (request.Conversion is { } conversion) return conversion.Convert(document, to);
         var stored = VersionConversion.Encode(document, from);
         if (VersionConversion.NeedsConversion(to)) stored = VersionConversion.Convert(stored, to);
         var converted = (JsonObject)JsonNode.Parse(stored)!;

@@ -74,11 +74,12 @@ internal sealed class WebhookAdmission(
 
         async Task RunAsync(Webhook webhook)
         {
-            if (Match(webhook, reviewed) is not { } version) return;
+            if (await MatchAsync(webhook, reviewed, cancellationToken) is not { } version) return;
             var response = await CallAsync(webhook, reviewed, version, cancellationToken);
             request.Warnings.AddRange(response.Warnings);
             if (response.Denial is { } denial) throw new ApiException(denial);
-            if (response.Patch is { } patch && Apply(webhook, patch, reviewed, version))
+            if (response.Patch is { } patch
+                && await reviewed.ConvertingAsync(() => Apply(webhook, patch, reviewed, version), cancellationToken))
             {
                 hasChanged = true;
                 outdated.UnionWith(called);
@@ -98,16 +99,33 @@ internal sealed class WebhookAdmission(
         if (WebhooksFor(request) is not [_, ..] all) return;
         var reviewed = new ReviewedRequest(request, context, authorizer);
         // Match all of them first, so that an error in a condition leaves no call running.
-        var matched = all.Where(one => !one.IsMutating).Select(one => (Webhook: one, Version: Match(one, reviewed)))
-            .Where(one => one.Version is not null).ToList();
+        var matched = new List<(Webhook Webhook, ResourceDescriptor Version)>();
+        foreach (var webhook in all.Where(one => !one.IsMutating))
+        {
+            if (await MatchAsync(webhook, reviewed, cancellationToken) is { } version) matched.Add((webhook, version));
+        }
+
         var responses = await Task.WhenAll(
-            matched.ConvertAll(one => CallAsync(one.Webhook, reviewed, one.Version!, cancellationToken)));
+            matched.ConvertAll(one => CallAsync(one.Webhook, reviewed, one.Version, cancellationToken)));
         request.Warnings.AddRange(responses.SelectMany(response => response.Warnings));
         if (Array.Find(responses, response => response.Denial is not null) is { Denial: { } denial })
         {
             throw new ApiException(denial);
         }
     }
+
+    // Also converts the objects to the matching version, so that the call can encode them synchronously.
+    private static ValueTask<ResourceDescriptor?> MatchAsync(
+        Webhook webhook, ReviewedRequest request, CancellationToken cancellationToken) => request.ConvertingAsync(() =>
+    {
+        var version = Match(webhook, request);
+        if (version is not null && version != request.Target.Resource)
+        {
+            _ = (request.ObjectAs(version), request.OldObjectAs(version));
+        }
+
+        return version;
+    }, cancellationToken);
 
     private static ResourceDescriptor? Match(Webhook webhook, ReviewedRequest request)
     {

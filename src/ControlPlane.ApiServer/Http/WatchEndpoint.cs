@@ -124,6 +124,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
             try
             {
                 cursor.Read(changes, ChangesPerRead);
+                await pipeline.ConvertAsync(cursor, changes, cancellationToken);
             }
             catch (ApiException exception)
             {

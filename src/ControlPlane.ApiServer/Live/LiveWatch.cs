@@ -65,7 +65,12 @@ internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
         while (!cancellationToken.IsCancellationRequested)
         {
             // Coalesce the changes that arrived while the previous events were being sent.
-            while (pending.Count < ChangesMax && Read(cursor, changes)) changes.ForEach(pending.Add);
+            while (pending.Count < ChangesMax && Read(cursor, changes))
+            {
+                await pipeline.ConvertAsync(cursor, changes, cancellationToken);
+                changes.ForEach(pending.Add);
+            }
+
             if (pending.Count == 0 && cursor.HasEnded) yield break;
             if (pending.Count == 0) await cursor.WaitAsync();
             foreach (var change in pending.Drain()) yield return Event(

@@ -11,6 +11,7 @@ using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
@@ -208,6 +209,24 @@ internal sealed class ApiPipeline : IAsyncDisposable
         var isOfAnotherHistory = afterRevision > Context.Store.Latest.Revision.Value
             && afterRevision > (await Context.Store.ReadAsync(cancellationToken)).Revision.Value;
         return Feeds.Open(Current(selection), afterRevision, isOfAnotherHistory);
+    }
+
+    /// <summary>Converts the changes that a cursor has read, if their kind has a conversion webhook.</summary>
+    /// <exception cref="ApiException">500 if the webhook fails.</exception>
+    public async ValueTask ConvertAsync(
+        WatchCursor cursor, List<SelectedChange> changes, CancellationToken cancellationToken)
+    {
+        var resource = cursor.Selection.Resource;
+        // The feed of a CRD that has only just got its webhook is about to end.
+        if (!ConversionWebhooks.Apply(resource) || changes.Exists(change => change.Change.Stored is null)) return;
+        var records = await Context.Conversions.ConvertAsync(
+            [.. changes.Select(one => (one.UsesPrevious ? one.Change.Stored?.Previous : one.Change.Stored?.Current)!)],
+            resource, cancellationToken);
+        for (var i = 0; i < changes.Count; i++)
+        {
+            var atChange = records[i] with { Modified = new(changes[i].Revision) };
+            changes[i] = changes[i] with { Converted = StoredObjects.ToObject(resource, atChange) };
+        }
     }
 
     /// <summary>Runs admission for an exec, attach, port forwarding or proxy request.</summary>

@@ -27,4 +27,11 @@ internal enum FreshnessKind
 /// <param name="CountMax">The page size, or null for no limit.</param>
 /// <param name="Continue">The token from the previous page, or null.</param>
 internal sealed record ListRequest(
-    Selection Selection, Freshness Freshness, long? CountMax = null, string? Continue = null);
+    Selection Selection, Freshness Freshness, long? CountMax = null, string? Continue = null)
+{
+    /// <summary>
+    /// True for the server's own caches. The garbage collector needs only metadata, and must not stall while a
+    /// conversion webhook is down.
+    /// </summary>
+    public bool SkipsConversionWebhook { get; init; }
+}

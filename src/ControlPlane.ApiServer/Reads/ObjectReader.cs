@@ -2,6 +2,7 @@ using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
@@ -20,6 +21,11 @@ internal sealed class ObjectReader(PipelineContext context)
     {
         var view = await ViewAsync(freshness, cancellationToken);
         var record = context.Require(view, key);
+        if (ConversionWebhooks.Apply(key.Resource))
+        {
+            record = (await ConvertAsync([record], view, key.Resource, cancellationToken))[0];
+        }
+
         return StoredObjects.ToObject(key.Resource, record);
     }
 
@@ -43,15 +49,10 @@ internal sealed class ObjectReader(PipelineContext context)
             view = await ViewAsync(request.Freshness, cancellationToken);
         }
 
-        if (selection.ExactName is { } name && (selection.Namespace is not null
-            || !selection.Resource.IsNamespaced) && request.Continue is null)
-        {
-            var only = context.Find(view, new ResourceKey(selection.Resource, selection.Namespace, name));
-            return new ListPage(
-                only is not null && selection.Matches(only) ? [only] : [], view.Revision.Value, null, null);
-        }
-
-        return List(view, request, prefix, start);
+        var page = List(view, request, prefix, start);
+        return request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)
+            ? page
+            : page with { Records = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken) };
     }
 
     /// <summary>Returns a view of the store with the requested consistency.</summary>
@@ -74,10 +75,25 @@ internal sealed class ObjectReader(PipelineContext context)
             : $"The resourceVersion for the provided list is too old: {freshness.Revision} ({latest.Floor})");
     }
 
+    // Validation has converted the records without the webhook, so start again from the stored bytes.
+    private Task<Record[]> ConvertAsync(
+        IReadOnlyList<Record> records, StoreView view, ResourceDescriptor target,
+        CancellationToken cancellationToken) =>
+        context.Conversions.ConvertAsync(
+            [.. records.Select(one => view.Get(one.Key.Span)!)], target, cancellationToken);
+
     private ListPage List(StoreView view, ListRequest request, byte[] prefix, ReadOnlyMemory<byte> start)
     {
         ReadOnlyMemory<byte> end = ObjectKeys.EndOf(prefix);
         var selection = request.Selection;
+        if (selection.ExactName is { } name && (selection.Namespace is not null
+            || !selection.Resource.IsNamespaced) && request.Continue is null)
+        {
+            var only = context.Find(view, new ResourceKey(selection.Resource, selection.Namespace, name));
+            return new ListPage(
+                only is not null && selection.Matches(only) ? [only] : [], view.Revision.Value, null, null);
+        }
+
         var countMax = request.CountMax is > 0 and { } limit ? (int)Math.Min(limit, int.MaxValue) : int.MaxValue;
         var records = new List<Record>();
         var damagedCount = 0;

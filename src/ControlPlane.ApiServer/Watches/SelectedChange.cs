@@ -13,16 +13,21 @@ namespace ControlPlane.ApiServer.Watches;
 internal readonly record struct SelectedChange(
     WatchEventType Type, ObjectChange Change, bool UsesPrevious, ResourceDescriptor? Other = null)
 {
+    /// <summary>The object as a conversion webhook returned it, or null.</summary>
+    public ResourceObject? Converted { get; init; }
+
     public ResourceObject Object
     {
         get
         {
+            if (Converted is not null) return Converted;
             var stored = UsesPrevious ? Change.Previous : Change.Current;
             return Other is null ? stored : VersionConversion.Convert(stored, Other);
         }
     }
 
-    public EncodingCache Encodings => Other is null ? Change.Encodings(UsesPrevious) : new EncodingCache(Object);
+    public EncodingCache Encodings =>
+        Other is null && Converted is null ? Change.Encodings(UsesPrevious) : new EncodingCache(Object);
 
     public long Revision => Change.Revision;
 }

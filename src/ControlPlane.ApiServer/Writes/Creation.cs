@@ -59,7 +59,7 @@ internal sealed class Creation(
         if (draft.View.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, draft.Name);
         if (options.OwnerVersion is { } version) draft.Require(OwnerPrecondition.Of(Context, draft, version));
         Admission.Commit(draft);
-        var stored = WriteSteps.Encode(draft.Document, resource);
+        var stored = Encode(draft.Document, resource);
         _result = WriteSteps.ToObject(draft.Document, stored, resource);
         return new Transaction(
             [new Compare.ModifiedRevision(key, Comparison.Equal, Store.Revision.Zero)],

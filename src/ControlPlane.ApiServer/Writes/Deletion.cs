@@ -60,11 +60,17 @@ internal class Deletion(AdmissionChain admission, ResourceKey key, DeleteRequest
 
     protected internal override AdmissionRequest Build(StoreView view)
     {
+        if (key.Resource.Custom is not null)
+        {
+            // The conversion strategy may have changed since the caller resolved the resource.
+            key = key with { Resource = Context.Kinds.Find(key.Resource, view).Resource };
+        }
+
         _rules.AdmitDeletion(key);
         if (options.Propagation is null && _rules.DeletionWarning is { } warning) options.Warnings.Add(warning);
         _record = view.Get(ObjectKeys.Of(key)) ?? throw ApiErrors.NotFound(key.Resource, key.Name);
         _document = Context.Values.Check(key.Resource, _record) is { } whole
-            ? StoredObjects.ToDocument(whole)
+            ? StoredObjects.ToDocument(InRequestVersion(whole, view, key.Resource))
             : Placeholder();
         return new DeleteDraft(key.Resource, options, view)
         {
@@ -88,7 +94,7 @@ internal class Deletion(AdmissionChain admission, ResourceKey key, DeleteRequest
             return Transaction.DeleteIf(record.Key, record.Modified);
         }
 
-        var stored = WriteSteps.Encode(_document, key.Resource);
+        var stored = Encode(_document, key.Resource);
         return stored.AsSpan().SequenceEqual(record.Value.Span)
             ? null
             : Transaction.PutIf(record.Key, record.Modified, stored);

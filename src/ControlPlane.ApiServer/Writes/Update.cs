@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.FieldManagement;
@@ -6,6 +7,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -73,7 +75,7 @@ internal sealed class Update(
             key = key with { Resource = Context.Kinds.Find(key.Resource, view).Resource };
         }
 
-        _record = Context.Require(view, key);
+        _record = InRequestVersion(Context.Require(view, key), view, key.Resource);
         var existing = StoredObjects.ToDocument(_record);
         existing.Metadata()["resourceVersion"] = _record.Modified.ToString();
         var target = new AdmissionTarget(key.Resource, subresource, AdmissionOperation.Update);
@@ -101,9 +103,17 @@ internal sealed class Update(
         var (record, document, existing) = (_record!, request.Object!, request.OldObject!);
         request.IsRemoval = Deletion.IsGone(document, key.Resource);
         Admission.Commit(request);
-        var stored = WriteSteps.Encode(document, key.Resource);
+        var stored = Encode(document, key.Resource);
         _result = WriteSteps.ToObject(document, stored, key.Resource);
         if (request.IsRemoval) return Transaction.DeleteIf(record.Key, record.Modified);
+        // Rewriting an object unchanged is how users migrate it to a new storage version.
+        if (ConversionWebhooks.Apply(key.Resource)
+            && !ConversionWebhooks.HasVersion(
+                request.View.Get(record.Key.Span)!, CustomKind.Of(key.Resource)!.StoredAs))
+        {
+            return Transaction.PutIf(record.Key, record.Modified, stored);
+        }
+
         // A no-op write creates no revision and no event.
         if (stored.AsSpan().SequenceEqual(record.Value.Span)) return null;
         if (FieldManager.AreEquivalent(document, existing))

@@ -1,7 +1,11 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Conversion;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
@@ -16,6 +20,7 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
 {
     private readonly int _warningCount = warnings.Count;
     private AsyncOutcome? _admitted;
+    private WriteConversion? _conversion;
 
     /// <summary>The error, or null if the write succeeded or was a no-op.</summary>
     public ApiException? Rejection { get; set; }
@@ -41,6 +46,8 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
 
     protected List<string> Warnings => warnings;
 
+    private WriteConversion Conversion => _conversion ??= new(Context.Conversions);
+
     /// <summary>
     /// Runs the synchronous stages of one attempt against a view. On rejection, sets <see cref="Rejection"/>.
     /// </summary>
@@ -51,7 +58,7 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
         try
         {
             if (TryFastPath(view, out var transaction)) return transaction;
-            var request = Build(view);
+            var request = BuildRequest(view);
             admission.Mutate(request);
             var isAdmitted = SkipsAsyncAdmission || TryReuseAdmission(request);
             if (!isAdmitted && (NeedsAsyncAdmission = admission.NeedsAsync(request))) return null;
@@ -66,6 +73,11 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
             Rejection = rejection;
             return null;
         }
+        catch (ConversionPendingException)
+        {
+            NeedsAsyncAdmission = true;
+            return null;
+        }
     }
 
     /// <summary>
@@ -77,7 +89,13 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
         Reset();
         try
         {
-            var request = Build(view);
+            if (_conversion is { IsPending: true })
+            {
+                await _conversion.CallAsync(cancellationToken);
+                return;
+            }
+
+            var request = BuildRequest(view);
             admission.Mutate(request);
             var start = warnings.Count;
             await admission.MutateAsync(request, cancellationToken);
@@ -90,6 +108,11 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
         catch (ApiException rejection)
         {
             Rejection = rejection;
+        }
+        catch (ConversionPendingException)
+        {
+            // The next call makes the conversion, and the one after it starts again.
+            _admitted = null;
         }
     }
 
@@ -114,6 +137,23 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     /// <summary>Runs the plug-ins' commit stage and builds the transaction on the object itself.</summary>
     /// <returns>Null for a no-op.</returns>
     protected internal abstract Transaction? Commit(AdmissionRequest request);
+
+    /// <summary>Returns a record that passed validation in the request's version, by webhook if need be.</summary>
+    protected Record InRequestVersion(Record record, StoreView view, ResourceDescriptor resource) =>
+        ConversionWebhooks.Apply(resource) ? Conversion.FromStorage(view.Get(record.Key.Span)!, resource) : record;
+
+    /// <summary>Encodes a document in its storage version, by webhook if need be.</summary>
+    protected byte[] Encode(JsonObject document, ResourceDescriptor resource) => ConversionWebhooks.Apply(resource)
+        ? WriteSteps.Encode(Conversion.Convert(document, VersionConversion.StoredAs(resource)),
+            VersionConversion.StoredAs(resource))
+        : WriteSteps.Encode(document, resource);
+
+    private AdmissionRequest BuildRequest(StoreView view)
+    {
+        var request = Build(view);
+        if (ConversionWebhooks.Apply(request.Resource)) request.Conversion = Conversion;
+        return request;
+    }
 
     private void Reset()
     {

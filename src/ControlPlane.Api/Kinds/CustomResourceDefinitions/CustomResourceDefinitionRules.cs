@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.AdmissionRegistration;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -27,6 +28,7 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         }
 
         spec.Default("conversion", new JsonObject { ["strategy"] = "None" });
+        WebhookClientValidation.Default(spec.Object("conversion", "webhook", "clientConfig"));
         if (spec.Flag("preserveUnknownFields") == false) spec.Remove("preserveUnknownFields");
     }
 
@@ -49,11 +51,7 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
             + " with x-kubernetes-preserve-unknown-fields: true");
         }
 
-        if (spec.Text("conversion", "strategy") is var strategy and not "None")
-        {
-            errors.NotSupported("spec.conversion.strategy", strategy, "None");
-        }
-
+        ValidateConversion(ObjectCheck.Of(document, errors).ChildOrEmpty("spec").ChildOrEmpty("conversion"));
         new VersionChecks(errors).Check([.. spec.Items("versions")]);
     }
 
@@ -98,6 +96,24 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("metadata", "creationTimestamp")];
+
+    private static void ValidateConversion(ObjectCheck conversion)
+    {
+        if (conversion.Require("strategy")) conversion.OneOf("strategy", "None", "Webhook");
+        if (conversion.Text("strategy") != "Webhook")
+        {
+            if (conversion.Has("webhook"))
+            {
+                conversion.Forbidden("webhook", "must not be set unless strategy is Webhook");
+            }
+
+            return;
+        }
+
+        var webhook = conversion.ChildOrEmpty("webhook");
+        WebhookClientValidation.Check(webhook.ChildOrEmpty("clientConfig"));
+        WebhookClientValidation.ReviewVersions(webhook, "conversionReviewVersions");
+    }
 
     private static void ValidateGroup(JsonObject document, string group, FieldErrors errors)
     {

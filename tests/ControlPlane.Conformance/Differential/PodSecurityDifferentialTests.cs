@@ -7,7 +7,8 @@ using ControlPlane.Api.Patches;
 namespace ControlPlane.Conformance.Differential;
 
 /// <summary>Compares which checks of the Pod Security Standards random pods fail on both servers.</summary>
-internal static partial class PodSecurityComparison
+[Collection(nameof(SharedServers))]
+public sealed partial class PodSecurityDifferentialTests(SharedServers shared)
 {
     private const string Compliant = """
         {apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {
@@ -49,8 +50,11 @@ internal static partial class PodSecurityComparison
     private static readonly string[] Policies =
         ["baseline latest", "restricted latest", "baseline v1.28", "restricted v1.21"];
 
-    public static async Task RunAsync(ServerPair servers)
+    [SlowFact(budgetSeconds: 180)]
+    public async Task Random_pods_fail_the_same_checks()
     {
+        var servers = shared.Pair;
+        await servers.StartAsync();
         var rejected = 0;
         foreach (var (index, policy) in Policies.Select(policy => policy.Split(' ')).Index())
         {
