@@ -27,6 +27,7 @@ public static class MetadataValidation
             ("", "services") => ObjectNames.Dns1035LabelProblem(name),
             ("storage.k8s.io", "csidrivers") => ObjectNames.DriverNameProblem(name),
             ("rbac.authorization.k8s.io", _) or ("" or "events.k8s.io", "events") or ("policy", "poddisruptionbudgets")
+                or ("certificates.k8s.io", _)
                 or ("networking.k8s.io", "ipaddresses") => ObjectNames.PathSegmentProblem(name),
             _ => ObjectNames.Dns1123SubdomainProblem(name),
         };

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Errors;
 using Microsoft.AspNetCore.Connections.Features;
@@ -50,8 +51,11 @@ internal static class ClientCertificates
             throw ApiErrors.Unauthorized("the client certificate names no user: its subject needs a CN");
         }
 
-        var caller = new Caller(
-            user, groups.Contains(Caller.Authenticated) ? groups : groups.Add(Caller.Authenticated));
+        var id = $"X509SHA256={Convert.ToHexStringLower(SHA256.HashData(certificate.RawDataMemory.Span))}";
+        var caller = new Caller(user, groups.Contains(Caller.Authenticated) ? groups : groups.Add(Caller.Authenticated))
+        {
+            Extra = Caller.Anonymous.Extra.Add("authentication.kubernetes.io/credential-id", [id]),
+        };
 
         // Agents and plug-ins renew their certificates without reconnecting, so their connections outlive them.
         var isRenewed = caller.IsIn(Caller.Nodes) || caller.IsIn(Caller.Masters);
