@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pipeline;
@@ -119,7 +120,7 @@ internal sealed class ControlWorld
             foreach (var machine in _machines) machine.Start();
             Lead();
             Task EvictAsync(ResourceKey pod) =>
-                _pipeline.EvictAsync(pod, new(null, null, null, null, DryRun: false, []), CancellationToken.None);
+                _pipeline.EvictAsync(pod, new(Caller.Server, null, null, null, null, DryRun: false, []), default);
             _worked = new Tenant(_api, EvictAsync, _time, _random, Log).WorkAsync(Plan.FaultDuration);
             _faults = InjectFaultsAsync();
         });
