@@ -134,9 +134,10 @@ internal sealed class RbacPolicy
                     return new(kind == "Group", subjectName, $"{reason} {kind} \"{subjectName}\"");
                 }
 
-                var home = subject.Text("namespace") is { Length: > 0 } given ? given : @namespace;
+                var accountNamespace = subject.Text("namespace") is { Length: > 0 } given ? given : @namespace;
                 return new(
-                    false, ServiceAccountUser.NameOf(home, subjectName), $"{reason} {kind} \"{subjectName}/{home}\"");
+                    false, ServiceAccountUser.NameOf(accountNamespace, subjectName),
+                    $"{reason} {kind} \"{subjectName}/{accountNamespace}\"");
             }
         }
     }

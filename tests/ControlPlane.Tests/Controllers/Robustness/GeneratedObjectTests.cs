@@ -164,6 +164,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
             "IPAddress" => $"10.200.{number / 256}.{number % 256}",
             "CustomResourceDefinition" =>
                 $"{document.Text("spec", "names", "plural")}.{document["spec"]!["group"] = $"g{number}.test"}",
+            "APIService" => $"{document.Text("spec", "version")}.{document["spec"]!["group"] = $"g{number}.test"}",
             _ => $"v{number}",
         };
         return document;
@@ -230,6 +231,14 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         }
 
         foreach (var sweep in _controllers.OfType<SweepController>()) await sweep.SweepAsync(deadline.Token);
+
+        // Webhooks without a server, and policies, rightly reject the probe. They must not block their own removal.
+        foreach (var stored in _api.All().Where(one => one.Resource.Group == "admissionregistration.k8s.io"))
+        {
+            _api.Patch(stored.Key, Given.Parse("{'metadata':{'finalizers':null}}"));
+            _api.Delete(stored.Key);
+        }
+
         await ScheduleProbeAsync("last");
     }
 
