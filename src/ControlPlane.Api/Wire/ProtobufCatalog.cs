@@ -99,14 +99,14 @@ internal sealed class ProtobufCatalog
     private ProtobufField Typed(
         string message, string type, int number, string name, bool isRepeated, bool isInline,
         bool keepsZero) => new(this, ScalarKind(type) is null ? Resolve(message, type) : null)
-    {
-        Number = number,
-        Name = name,
-        Kind = ScalarKind(type) ?? ProtobufKind.Message,
-        IsRepeated = isRepeated,
-        IsInline = isInline,
-        KeepsZero = keepsZero,
-    };
+        {
+            Number = number,
+            Name = name,
+            Kind = ScalarKind(type) ?? ProtobufKind.Message,
+            IsRepeated = isRepeated,
+            IsInline = isInline,
+            KeepsZero = keepsZero,
+        };
 
     private static ProtobufKind? ScalarKind(string type) => type switch
     {

@@ -50,7 +50,8 @@ public sealed class InProcessClient : IResourceClient
             var freshness = query.AtRevision is { } revision ? Freshness.Exactly(revision) : Freshness.Consistent;
             var page = await _pipeline.ListAsync(
                 new ListRequest(Selection.Of(resource, query).VisibleTo(_caller),
-                    freshness) { SkipsConversionWebhook = true }, cancellationToken);
+                    freshness)
+                { SkipsConversionWebhook = true }, cancellationToken);
             var items = new ResourceObject[page.Records.Count];
             for (var i = 0; i < items.Length; i++) items[i] = StoredObjects.ToObject(resource, page.Records[i]);
             return new ResourceList(items, page.Revision);

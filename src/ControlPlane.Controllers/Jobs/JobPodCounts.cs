@@ -177,11 +177,11 @@ internal sealed class JobPodCounts
 
     private bool IsLastAttempt(Pod pod, int limit) =>
         PodFailureRules.Evaluate(_job.Spec.PodFailurePolicy, pod).Action switch
-    {
-        "FailIndex" => true,
-        "Ignore" => false,
-        _ => JobPods.FailureCountOf(pod) >= limit,
-    };
+        {
+            "FailIndex" => true,
+            "Ignore" => false,
+            _ => JobPods.FailureCountOf(pod) >= limit,
+        };
 
     private static int Attempt(Pod pod) => JobPods.FailureCountOf(pod) + JobPods.IgnoredFailureCountOf(pod);
 

@@ -64,11 +64,11 @@ internal static class NodeTaints
     /// </summary>
     public static string? ReadinessTaintOf(ImmutableArray<Condition> conditions) =>
         conditions.Find("Ready")?.Status switch
-    {
-        "True" or null => null,
-        "Unknown" => Unreachable,
-        _ => NotReady,
-    };
+        {
+            "True" or null => null,
+            "Unknown" => Unreachable,
+            _ => NotReady,
+        };
 
     /// <summary>
     /// Returns whether the node has no NoExecute taint and neither has nor needs a derived taint. True for almost all

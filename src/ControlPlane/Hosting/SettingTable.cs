@@ -27,7 +27,8 @@ internal sealed class SettingTable
         {
             command.Add(
                 new Option<string?>(
-                    row.Flag) { Description = row.Help, HelpName = row.Placeholder, Hidden = row.IsSecret });
+                    row.Flag)
+                { Description = row.Help, HelpName = row.Placeholder, Hidden = row.IsSecret });
         }
 
         command.Add(new Option<string?>(ConfigFlag)

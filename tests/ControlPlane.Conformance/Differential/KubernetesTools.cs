@@ -26,8 +26,11 @@ internal static class KubernetesTools
     public static async Task<string> RunAsync(
         string name, string kubeconfig, Scratch scratch, string[] arguments, string? input = null)
     {
-        Dictionary<string, string> environment = new() { ["KUBECONFIG"] = kubeconfig,
-            ["HOME"] = scratch.DirectoryPath };
+        Dictionary<string, string> environment = new()
+        {
+            ["KUBECONFIG"] = kubeconfig,
+            ["HOME"] = scratch.DirectoryPath
+        };
         var result = await BinaryProcess.RunAsync(
             Require(name), scratch.DirectoryPath, environment, arguments, TimeSpan.FromSeconds(120), input);
         Assert.True(result.ExitCode == 0, $"{name} {string.Join(' ', arguments)}: {result}");

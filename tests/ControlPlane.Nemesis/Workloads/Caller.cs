@@ -51,14 +51,14 @@ internal sealed class Caller(int number,
 
     private Task<CallResult> InvokeAsync(MemberClient member, string key, Request request, bool isList) =>
         request switch
-    {
-        Request.Read => isList ? member.ListAsync(key, options.CallTimeout)
-            : member.ReadAsync(key, options.CallTimeout),
-        Request.Append append => member.WriteAsync(key + append.Element, append.Element, options.CallTimeout),
-        Request.Write write => member.WriteAsync(key, write.Value, options.CallTimeout),
-        Request.CompareAndSet set => member.CompareAndSetAsync(key, set.Expected, set.Value!, options.CallTimeout),
-        _ => throw new InvalidOperationException($"{request}"),
-    };
+        {
+            Request.Read => isList ? member.ListAsync(key, options.CallTimeout)
+                : member.ReadAsync(key, options.CallTimeout),
+            Request.Append append => member.WriteAsync(key + append.Element, append.Element, options.CallTimeout),
+            Request.Write write => member.WriteAsync(key, write.Value, options.CallTimeout),
+            Request.CompareAndSet set => member.CompareAndSetAsync(key, set.Expected, set.Value!, options.CallTimeout),
+            _ => throw new InvalidOperationException($"{request}"),
+        };
 
     private void RecordResult(string key, Request request, CallResult response, long returned)
     {

@@ -154,16 +154,16 @@ internal sealed class ControllerStage : IScenarioTarget
         var results = long.TryParse(used, out var millicores)
             ? PodMetricsSnapshot.From(
                 _api.All<Pod>().Where(pod => pod.Status.Phase == "Running").Select(pod => new JsonObject
-            {
-                ["metadata"] = new JsonObject { ["name"] = pod.Metadata.Name },
-                ["timestamp"] = Timestamps.Format(now),
-                ["window"] = "15s",
-                ["containers"] = new JsonArray(new JsonObject
                 {
-                    ["name"] = "c",
-                    ["usage"] = new JsonObject { ["cpu"] = $"{millicores}m" },
-                }),
-            }))
+                    ["metadata"] = new JsonObject { ["name"] = pod.Metadata.Name },
+                    ["timestamp"] = Timestamps.Format(now),
+                    ["window"] = "15s",
+                    ["containers"] = new JsonArray(new JsonObject
+                    {
+                        ["name"] = "c",
+                        ["usage"] = new JsonObject { ["cpu"] = $"{millicores}m" },
+                    }),
+                }))
             : PodMetricsSnapshot.None(used);
         foreach (var autoscaler in _api.All<HorizontalPodAutoscaler>())
         {

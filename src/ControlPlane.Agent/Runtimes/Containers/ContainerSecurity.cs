@@ -40,7 +40,8 @@ internal sealed record ContainerSecurity(ulong Capabilities, bool AllowsPrivileg
         if (own?.Privileged == true)
         {
             return new(
-                ulong.MaxValue, AllowsPrivilegeEscalation: true, HasSeccompFilter: false) { IsPrivileged = true };
+                ulong.MaxValue, AllowsPrivilegeEscalation: true, HasSeccompFilter: false)
+            { IsPrivileged = true };
         }
 
         var profile = (own?.SeccompProfile ?? pod.Spec.SecurityContext?.SeccompProfile)?.Type;

@@ -181,8 +181,11 @@ internal sealed class FakeEtcd : IAsyncDisposable
             var response = new TxnResponse { Header = state.Header(result.Revision), Succeeded = true };
             response.Responses.AddRange(result.Operations.OfType<OperationResult.Put>().Select(put => new ResponseOp
             {
-                ResponsePut = new PutResponse { PrevKv = put.Previous is null ? null
-                    : ServerState.Message(put.Previous) },
+                ResponsePut = new PutResponse
+                {
+                    PrevKv = put.Previous is null ? null
+                    : ServerState.Message(put.Previous)
+                },
             }));
             return response;
         }

@@ -6,8 +6,13 @@ namespace ControlPlane.Tests.Replica.Core;
 public sealed class SnapshotPolicyTests
 {
     private readonly SnapshotPolicy _policy = new(
-        ReplicaCoreOptions.Default with { SnapshotEntries = 100, SnapshotBytes = 1_000,
-            KeptEntries = 50, KeptBytes = 800 });
+        ReplicaCoreOptions.Default with
+        {
+            SnapshotEntries = 100,
+            SnapshotBytes = 1_000,
+            KeptEntries = 50,
+            KeptBytes = 800
+        });
     private ulong _index;
 
     [Fact]
