@@ -24,14 +24,14 @@ public static class DashboardEndpoints
 
     /// <summary>
     /// Maps the pages, <c>/live</c>, <c>/log</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets and
-    /// <c>/shell</c>, for which the server must accept WebSockets.
+    /// <see cref="ToolEndpoints"/>, for which the server must accept WebSockets.
     /// </summary>
     /// <param name="login">Validates login links and sessions.</param>
     /// <param name="stopping">Cancels watches and live connections.</param>
     public static IEndpointRouteBuilder MapDashboard(this IEndpointRouteBuilder routes,
         DashboardSources sources, IDashboardLogin login, TimeProvider time, CancellationToken stopping)
     {
-        var cluster = new ClusterWatch(sources.Client, sources.Kinds, time, stopping);
+        var cluster = new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, stopping);
         var renderer = new PageRenderer(
             routes.ServiceProvider, routes.ServiceProvider.GetRequiredService<ILoggerFactory>());
         var revisions = new RevisionTimes();
@@ -47,12 +47,12 @@ public static class DashboardEndpoints
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);
         var actions = new ActionEndpoint(new(cluster, history, sources, time));
-        routes.Map("/shell", new ShellEndpoint(sources, login, time, stopping).ServeAsync);
+        routes.MapTools(sources, login, time, stopping);
         foreach (var path in PageView.Tabs.Select(tab => tab.Path).Append(ObjectAddresses.Object + "{**object}"))
         {
             routes.MapGet(path, async context =>
             {
-                AddSecurityHeaders(context);
+                SecurityHeaders.Add(context);
                 var address = context.Request.Path + context.Request.QueryString;
                 if (PageView.Find(address, sources.Kinds()) is not { } view)
                 {
@@ -69,7 +69,7 @@ public static class DashboardEndpoints
 
         routes.MapPost("/login", async context =>
         {
-            AddSecurityHeaders(context);
+            SecurityHeaders.Add(context);
             using var reader = new StreamReader(context.Request.Body, Encoding.UTF8);
             var buffer = new char[TicketLengthMax];
             var count = await reader.ReadBlockAsync(buffer, context.RequestAborted);
@@ -78,14 +78,14 @@ public static class DashboardEndpoints
         });
         routes.MapPost("/logout", context =>
         {
-            login.LogOut(SessionOf(context));
+            login.LogOut(DashboardSession.TokenOf(context));
             context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         });
         routes.MapPost("/do", async context =>
         {
-            AddSecurityHeaders(context);
-            using var session = await DashboardSession.OpenAsync(context, SessionOf(context), login, sources);
+            SecurityHeaders.Add(context);
+            using var session = await DashboardSession.OpenAsync(context, login, sources);
             if (session is null) return;
             await cluster.WhenListedAsync(context.RequestAborted);
             await actions.ServeAsync(context, session.User, sources.Kinds());
@@ -96,13 +96,13 @@ public static class DashboardEndpoints
         foreach (var (name, type) in new[]
         {
             ("dashboard.css", "text/css; charset=utf-8"), ("dashboard.js", "text/javascript; charset=utf-8"),
-            ("shell.js", "text/javascript; charset=utf-8"), ("dashboard.svg", "image/svg+xml"),
+            ("dashboard.svg", "image/svg+xml"),
         })
         {
             var bytes = Asset(name);
             routes.MapGet("/" + name, async context =>
             {
-                AddSecurityHeaders(context);
+                SecurityHeaders.Add(context);
                 context.Response.ContentType = type;
                 await context.Response.Body.WriteAsync(bytes, context.RequestAborted);
             });
@@ -115,8 +115,8 @@ public static class DashboardEndpoints
         void MapStream(string path, Func<HttpContext, PageView, DashboardSession, CancellationToken, Task?> send) =>
             routes.MapGet(path, async context =>
             {
-                AddSecurityHeaders(context);
-                using var session = await DashboardSession.OpenAsync(context, SessionOf(context), login, sources);
+                SecurityHeaders.Add(context);
+                using var session = await DashboardSession.OpenAsync(context, login, sources);
                 if (session is null) return;
                 using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
                 try
@@ -138,23 +138,6 @@ public static class DashboardEndpoints
                     // The browser disconnected, or the server is shutting down.
                 }
             });
-    }
-
-    private static string SessionOf(HttpContext context)
-    {
-        const string Prefix = "Bearer ";
-        var authorization = context.Request.Headers.Authorization.ToString();
-        return authorization.StartsWith(Prefix, StringComparison.Ordinal) ? authorization[Prefix.Length..] : "";
-    }
-
-    private static void AddSecurityHeaders(HttpContext context)
-    {
-        var headers = context.Response.Headers;
-        headers.ContentSecurityPolicy =
-            "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'self'";
-        headers.XContentTypeOptions = "nosniff";
-        headers["Referrer-Policy"] = "no-referrer";
-        headers.CacheControl = "no-store";
     }
 
     private static byte[] Asset(string name)

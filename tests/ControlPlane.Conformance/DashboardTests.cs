@@ -105,7 +105,8 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         Assert.DoesNotContain("COLOUR", await kubectl.OkAsync("get", "deployment/crash", "-o", "jsonpath={.spec}"));
 
         await browser.DoAsync("open /o/apps/deployments/default/probed", "see Shell in c", "press s",
-            "type echo answer $((6 * 7))", "press Enter", "see answer 42", "judged", "press Escape",
+            "find #terminal .xterm.focus", "type echo answer $((6 * 7))", "press Enter", "see answer 42",
+            "judged", "click Disconnect",
             "press 3", "at /nodes", "see 1 of 1 ready", "hover deployment/probed", "find .cell.lit",
             "click queue", "at /nodes?by=queue", "see default: 1", "fits", "judged",
             "click used", "see of its CPU",

@@ -17,4 +17,8 @@ public interface IPodLogs
 /// <param name="Follow">Whether to keep streaming new output.</param>
 /// <param name="TailLines">The maximum number of existing lines to return, or null for all.</param>
 public sealed record PodLogQuery(
-    string Namespace, string Pod, string Container, bool Previous = false, bool Follow = false, long? TailLines = null);
+    string Namespace, string Pod, string Container, bool Previous = false, bool Follow = false, long? TailLines = null)
+{
+    /// <summary>Whether each line starts with its RFC 3339 timestamp and a space.</summary>
+    public bool Timestamps { get; init; }
+}

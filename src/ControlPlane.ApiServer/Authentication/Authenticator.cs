@@ -20,6 +20,9 @@ internal sealed class Authenticator(
     // A typical token and its identity take 4 KB. The cache is emptied when its tokens reach this total length.
     private const int CachedCharactersMax = 16 << 20;
 
+    // Timers cannot wait longer. A client whose token is still valid by then reconnects.
+    private static readonly TimeSpan TimerDelayMax = TimeSpan.FromDays(49);
+
     // String hashes are seeded per process and compared first, so lookup timing reveals nothing about a cached token.
     private readonly ConcurrentDictionary<string, VerifiedToken> _verified = new(StringComparer.Ordinal);
     private int _cachedCharacters;
@@ -99,6 +102,14 @@ internal sealed class Authenticator(
         if (isLongRunning && verified.Credential is { } credential)
         {
             http.Response.RegisterForDispose(revocations.Watch(credential, http.Abort));
+        }
+
+        // A watch has a timeout, but a connection to the hub would otherwise outlive its token indefinitely.
+        if (verified.Caller.Expires is { } expires && http.Request.Path.StartsWithSegments("/hubs"))
+        {
+            var remaining = new TimeSpan(Math.Clamp((expires - time.GetUtcNow()).Ticks, 0, TimerDelayMax.Ticks));
+            http.Response.RegisterForDisposeAsync(
+                time.CreateTimer(_ => http.Abort(), null, remaining, Timeout.InfiniteTimeSpan));
         }
 
         return verified.Caller;

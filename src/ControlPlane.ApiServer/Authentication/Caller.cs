@@ -37,6 +37,9 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
     /// </summary>
     public string Credential { get; init; } = "";
 
+    /// <summary>When the token or certificate that authenticated this user expires, or null if it does not.</summary>
+    public DateTimeOffset? Expires { get; init; }
+
     public bool IsAnonymous => ReferenceEquals(this, Anonymous);
 
     public bool IsIn(string group) => Groups.Contains(group);

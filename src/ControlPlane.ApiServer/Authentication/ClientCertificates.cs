@@ -55,6 +55,7 @@ internal static class ClientCertificates
         var caller = new Caller(user, groups.Contains(Caller.Authenticated) ? groups : groups.Add(Caller.Authenticated))
         {
             Extra = Caller.Anonymous.Extra.Add("authentication.kubernetes.io/credential-id", [id]),
+            Expires = certificate.NotAfter,
         };
 
         // Agents and plug-ins renew their certificates without reconnecting, so their connections outlive them.

@@ -16,13 +16,14 @@ internal sealed class CorsPolicy(IReadOnlyCollection<string> allowed)
     /// <returns>False if this is not a preflight request from an allowed origin.</returns>
     public bool TryHandlePreflight(HttpContext http)
     {
-        if (http.Request.Method != HttpMethods.Options || !http.Request.Path.StartsWithSegments("/hubs")
-            || !Allows(http.Request.Headers.Origin.ToString()))
+        if (!http.Request.Path.StartsWithSegments("/hubs") || !Allows(http.Request.Headers.Origin.ToString()))
         {
             return false;
         }
 
+        // Set before authentication, so that a page can tell a 401 from an unreachable server.
         SetCorsHeaders(http);
+        if (http.Request.Method != HttpMethods.Options) return false;
         http.Response.Headers.AccessControlAllowMethods = "GET, POST, DELETE";
         http.Response.Headers.AccessControlAllowHeaders =
             http.Request.Headers.AccessControlRequestHeaders.ToString();

@@ -61,10 +61,13 @@ public sealed class TokenIssuer(IReadOnlyList<byte[]> keys, TimeProvider time) :
         {
             Credential = credential,
         };
-        return claims.Text("iss") == ServiceAccountTokens.LegacyIssuer ? verified : verified with
+        if (claims.Text("iss") == ServiceAccountTokens.LegacyIssuer) return verified;
+        var expires = DateTimeOffset.FromUnixTimeSeconds(claims.Number("exp") ?? 0);
+        return verified with
         {
+            Caller = verified.Caller with { Expires = expires },
             NotBefore = DateTimeOffset.FromUnixTimeSeconds(claims.Number("nbf") ?? 0) - ClockSkew,
-            Expires = DateTimeOffset.FromUnixTimeSeconds(claims.Number("exp") ?? 0),
+            Expires = expires,
             Audiences = [.. claims.Texts("aud")],
         };
     }

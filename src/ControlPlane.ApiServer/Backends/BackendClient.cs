@@ -29,6 +29,9 @@ internal sealed class BackendClient(TimeProvider time)
     /// <summary>Set by the host. Without it, Services are unreachable.</summary>
     public ServiceDialer? Dialer { get; set; }
 
+    /// <summary>The admission webhooks whose last call from this server failed.</summary>
+    public WebhookFailures WebhookFailures { get; } = new(time);
+
     /// <summary>Posts a JSON document. The backend may receive it twice.</summary>
     /// <returns>The body of a successful response.</returns>
     /// <exception cref="BackendException">The call failed or timed out.</exception>

@@ -30,6 +30,7 @@ public sealed class InProcessClient : IResourceClient
 
     private readonly ApiPipeline _pipeline;
     private readonly Caller _caller;
+    private List<string>? _warnings;
 
     // A server has only a few dozen in-process watches. Agents and kubectl use HTTP.
     private ImmutableArray<OpenWatch> _watches = [];
@@ -39,6 +40,9 @@ public sealed class InProcessClient : IResourceClient
 
     /// <summary>Returns a client whose requests are authorized and admitted as another user.</summary>
     public InProcessClient For(Caller caller) => new(_pipeline, caller);
+
+    /// <summary>Returns a client that adds the warnings of its writes to a list, and so is not thread-safe.</summary>
+    public InProcessClient WarningTo(List<string> warnings) => new(_pipeline, _caller) { _warnings = warnings };
 
     public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
         RunAsync(AccessTo("get", key), () => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
@@ -172,7 +176,7 @@ public sealed class InProcessClient : IResourceClient
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);
 
     private WriteRequest RequestOf(WriteQuery query) =>
-        new(_caller, query.IsStrict ? FieldValidation.Strict : FieldValidation.Ignore, query.DryRun, [],
+        new(_caller, query.IsStrict ? FieldValidation.Strict : FieldValidation.Ignore, query.DryRun, _warnings ?? [],
             query.FieldManager)
         {
             OwnerVersion = query.OwnerVersion,

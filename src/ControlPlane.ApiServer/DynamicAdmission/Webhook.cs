@@ -14,6 +14,11 @@ internal sealed class Webhook(ResourceDescriptor resource, string configuration,
 {
     public string Name { get; } = document.Text("name");
 
+    /// <summary>The resourceVersion of the configuration.</summary>
+    public string Revision { get; init; } = "";
+
+    public WebhookId Id => new(new(resource, null, configuration), Revision, Name);
+
     public bool IsMutating { get; } = resource == Registrations.Mutating;
 
     public RequestMatcher Matcher { get; } = new(document);

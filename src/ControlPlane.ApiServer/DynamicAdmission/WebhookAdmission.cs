@@ -25,7 +25,10 @@ internal sealed class WebhookAdmission(
             .. from resource in (ResourceDescriptor[])[Registrations.Mutating, Registrations.Validating]
                from configuration in context.Documents(view, resource)
                from webhook in configuration.Items("webhooks")
-               select new Webhook(resource, configuration.Text("metadata", "name"), webhook),
+               select new Webhook(resource, configuration.Text("metadata", "name"), webhook)
+               {
+                   Revision = configuration.Text("metadata", "resourceVersion"),
+               },
         ]);
 
     // A broken webhook must never prevent its own repair or removal.
@@ -174,10 +177,13 @@ internal sealed class WebhookAdmission(
             var body = await context.Backends.PostAsync(
                 webhook.Backend, review.Encode(request, version), webhook.Timeout, cancellationToken);
             stage = "";
-            return review.Decode(body);
+            var response = review.Decode(body);
+            context.Backends.WebhookFailures.Clear(webhook.Id);
+            return response;
         }
         catch (BackendException exception)
         {
+            context.Backends.WebhookFailures.Record(webhook.Id, exception.Message);
             var cause = $"failed calling webhook \"{webhook.Name}\": {stage}{exception.Message}";
             return new(webhook.IgnoresFailure ? null : webhook.Failure(cause).Status, null, []);
         }

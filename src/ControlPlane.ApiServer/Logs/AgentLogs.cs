@@ -57,6 +57,7 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
             Follow = query.Follow,
             Previous = query.Previous,
             TailLines = query.TailLines,
+            Timestamps = query.Timestamps,
         };
     }
 }

@@ -20,6 +20,8 @@ namespace ControlPlane.Dashboard.Actions;
 internal static class ObjectActions
 {
     private const string Revision = "deployment.kubernetes.io/revision";
+    private const string RollbackOnFailure = "controlplane.dev/rollback-on-failure";
+    private const string RolloutCompleted = "controlplane.dev/rollout-completed";
 
     // Labels that identify one Job. A copy gets its own.
     private static readonly string[] LabelsOfOneJob =
@@ -79,16 +81,20 @@ internal static class ObjectActions
         };
     }
 
-    // Picks the newest revision before the current one, like "kubectl rollout undo".
+    // Picks the newest revision before the current one, like "kubectl rollout undo". With automatic rollback,
+    // revisions that completed a rollout are marked, and the others are skipped because they may be the broken ones.
     private static ObjectAction? Undo(Target target)
     {
         var now = RevisionOf(target.Document);
+        var hasMarks = target.Document.Text("metadata", "annotations", RollbackOnFailure) == "true";
         var last = target.Cluster.WorkloadOf(target.Item.Key)?.Parts.Where(part => part.View is ReplicaSet)
             .Select(part => part.Object.ToDocument()).Where(part => RevisionOf(part) is > 0 and var it && it < now)
+            .Where(part => !hasMarks || part.Text("metadata", "annotations", RolloutCompleted) == "true")
             .MaxBy(RevisionOf);
         if (last?.Object("spec", "template")?.DeepClone() is not JsonObject template) return null;
         template.Object("metadata", "labels")?.Remove("pod-template-hash");
-        return new("undo", $"Roll back to revision {RevisionOf(last)}", target.Command("rollout undo"),
+        var command = target.Command("rollout undo") + (hasMarks ? $" --to-revision={RevisionOf(last)}" : "");
+        return new("undo", $"Roll back to revision {RevisionOf(last)}", command,
             new PatchChange(target.Item.Key, PatchKind.Json, new JsonArray(
                 new JsonObject { ["op"] = "replace", ["path"] = "/spec/template", ["value"] = template })))
         {

@@ -1,4 +1,6 @@
 // Logs in with the ticket from a login link, then keeps the page in sync with the server's rendering.
+import { readLines } from '/tools/requests.js';
+
 const find = id => document.getElementById(id);
 const setState = text => { find('state').textContent = text; };
 const storage = window.localStorage;
@@ -28,22 +30,6 @@ async function redeem() {
 
 const openStream = (path, signal) => fetch(`${path}?at=${encodeURIComponent(location.pathname + location.search)}`,
   { headers: { Authorization: `Bearer ${storage.getItem('session')}` }, signal });
-
-async function readLines(body, onLines) {
-  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = '';
-  for (;;) {
-    const { done, value } = await reader.read();
-    if (done) return;
-    const lines = (rest + value).split('\n');
-    rest = lines.pop();
-    try {
-      onLines(lines.filter(Boolean).map(line => JSON.parse(line)));
-    } catch (error) {
-      reportError(error);
-    }
-  }
-}
 
 function copyAttributes(now, next) {
   for (const name of next.getAttributeNames()) {
@@ -80,6 +66,7 @@ function goTo(name, value) {
   history.replaceState(null, '', location.pathname + (text && `?${text}`));
   listening.abort();
   listening = new AbortController();
+  dispatchEvent(new Event('addresschange'));
 }
 
 const slider = find('time');
@@ -172,12 +159,6 @@ function showAges(root) {
 async function follow(path, onLines, begin, onState) {
   for (;;) {
     const signal = listening.signal;
-    if (path === '/log' && shownTime()) {
-      // Logs are available only in the live view.
-      find('log').hidden = true;
-      await new Promise(resolve => signal.addEventListener('abort', resolve));
-      continue;
-    }
     try {
       const response = await openStream(path, signal);
       if (response.status === 401) return showLogin('Your session has ended.');
@@ -195,40 +176,10 @@ async function follow(path, onLines, begin, onState) {
   }
 }
 
-const colors = ['#0072b2', '#007a59', '#b3478f', '#a84200', '#7a6a00', '#5b5bd6'];
-const podColors = {};
-const isError = /\b(error|exception|fatal|panic|fail(ed|ure)?)\b/i;
-const LINES_MAX = 5000;
-function showLog(lines) {
-  const log = find('lines');
-  find('log').hidden = false;
-  const isAtEnd = log.scrollTop + log.clientHeight >= log.scrollHeight - 20;
-  for (const { pod, text } of lines) {
-    const row = document.createElement('div');
-    row.dataset.error = isError.test(text);
-    if (pod) {
-      const name = document.createElement('b');
-      name.textContent = `${pod} `;
-      name.style.color = podColors[pod] ??= `light-dark(${colors[Object.keys(podColors).length % colors.length]}, color-mix(in srgb, ${colors[Object.keys(podColors).length % colors.length]} 60%, white))`;
-      row.append(name);
-    }
-    row.append(text);
-    row.hidden = !isShown(row);
-    log.append(row);
-  }
-  while (log.childElementCount > LINES_MAX) log.firstChild.remove();
-  if (isAtEnd && !find('pause').checked) log.scrollTop = log.scrollHeight;
-}
-
-const isShown = row => (!find('errors').checked || row.dataset.error === 'true')
-  && row.textContent.toLowerCase().includes(find('find').value.toLowerCase());
-const filterLog = () => { for (const row of find('lines').children) row.hidden = !isShown(row); };
-
-// The search text filters rows and logs and is stored in the URL. The server also matches objects and actions to it.
+// The search text filters rows and is stored in the URL. The server also matches objects and actions to it.
 let typing;
 let isEntered = false;
 find('find').addEventListener('input', () => {
-  if (find('lines')) filterLog();
   isEntered = false;
   clearTimeout(typing);
   typing = setTimeout(() => goTo('q', find('find').value.trim()), 150);
@@ -258,7 +209,6 @@ function highlightNodes() {
 }
 for (const kind of ['mouseover', 'mouseleave', 'focusin', 'focusout']) find('map')?.addEventListener(kind, highlightNodes);
 find('map')?.addEventListener('click', ({ target }) => { if (target.dataset.by) goTo('by', target.dataset.by); });
-find('errors')?.addEventListener('change', filterLog);
 
 // The same shortcuts as k9s.
 const keys = { s: '[data-shell]', y: '#yaml summary', r: '#verdict [data-do=restart]' };
@@ -269,7 +219,7 @@ function moveFocus(step) {
 
 addEventListener('keydown', event => {
   if (document.querySelector('dialog[open]')) return;
-  if (event.ctrlKey || event.metaKey || event.altKey || event.target === find('find')) {
+  if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches('textarea, select, input:not([type=range], [type=checkbox])')) {
     if (event.key === 'Escape') event.target.blur?.();
     return;
   }
@@ -277,11 +227,8 @@ addEventListener('keydown', event => {
   const button = keys[event.key] && document.querySelector(keys[event.key]);
   if (event.key === '/' || event.key === ':') find('find').focus();
   else if (event.key === 't') slider.focus();
-  else if (event.key === 'p' && find('pause')) find('pause').click();
-  else if (event.key === 'e' && find('errors')) find('errors').click();
   else if (button) button.click();
   else if (event.key === 'j' || event.key === 'k') moveFocus(event.key === 'j' ? 1 : -1);
-  else if (event.key === 'l' && find('lines')) find('lines').focus();
   else if (tab) tab.click();
   else return;
   event.preventDefault();
@@ -387,7 +334,8 @@ setInterval(() => {
 const problem = await redeem().catch(() => 'The server is not responding; reload the page.');
 if (storage.getItem('session')) {
   follow('/live', showSteps, () => { for (const id of Object.keys(texts)) delete texts[id]; }, setState);
-  if (find('lines')) follow('/log', showLog, () => find('lines').replaceChildren(), () => {});
+  document.body.dataset.session = 'open';
+  dispatchEvent(new Event('session'));
 } else {
   showLogin(problem);
 }

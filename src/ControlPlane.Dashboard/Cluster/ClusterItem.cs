@@ -21,6 +21,9 @@ public sealed record ClusterItem(ResourceObject Object, IResource View)
 
     public DateTime Created { get; } = View.Metadata.CreationTimestamp.UtcDateTime;
 
+    /// <summary>When a watch delivered this version of an EndpointSlice. The default value otherwise.</summary>
+    public DateTime ObservedAt { get; init; }
+
     /// <summary>The node on which the pod holds resources, or null.</summary>
     public string? NodeName { get; } = View is Pod { IsBound: true, IsFinished: false } pod ? pod.Spec.NodeName : null;
 

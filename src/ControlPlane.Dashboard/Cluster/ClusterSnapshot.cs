@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
@@ -22,13 +23,19 @@ public sealed class ClusterSnapshot
     private readonly ILookup<string?, ClusterItem> _podsByNode;
     private readonly ILookup<string, Event> _warnings;
     private readonly List<ClusterItem> _events = [];
+    private readonly List<ClusterItem> _supporting = [];
+    private readonly List<ClusterItem> _hidden = [];
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem?> _found = [];
     private readonly ConcurrentDictionary<string, NodeUse> _uses = [];
 
     /// <param name="items">The objects of all watched kinds.</param>
-    public ClusterSnapshot(IEnumerable<ClusterItem> items, DateTimeOffset now)
+    /// <param name="webhooks">The webhooks that are failing. Null for none.</param>
+    /// <param name="may">The viewer's permissions. Null for all.</param>
+    public ClusterSnapshot(
+        IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks = null,
+        Func<DashboardPermission, bool>? may = null)
     {
-        Now = now;
+        (Now, FailingWebhooks, May) = (now, webhooks ?? [], may ?? (_ => true));
         var (nodes, parts, all) = (new List<Node>(), new List<ClusterItem>(), new List<ClusterItem>());
         foreach (var item in items)
         {
@@ -38,10 +45,18 @@ public sealed class ClusterSnapshot
                 continue;
             }
 
+            // These are watched only to detect problems.
+            if (item.Pod is null && item.View is EndpointSlice or PluginView)
+            {
+                _hidden.Add(item);
+                continue;
+            }
+
             all.Add(item);
             if (item.Pod is not null) parts.Add(item);
             else if (item.View is Node node) nodes.Add(node);
             else if (item.View is Namespace) _queueByNamespace[item.Key.Name] = QueueLabelOf(item);
+            else if (WatchedKind.IsSupporting(item.View)) _supporting.Add(item);
             // A client that writes directly to the store can give two objects the same UID.
             else if (_ownersByUid.TryAdd(item.Object.Uid, item) && item.View is not Queue) parts.Add(item);
         }
@@ -80,11 +95,17 @@ public sealed class ClusterSnapshot
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
 
-    /// <summary>All objects except events.</summary>
+    /// <summary>All objects except events, EndpointSlices and plug-ins.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
 
     /// <summary>Decides which buttons the viewer is offered.</summary>
-    public Func<DashboardPermission, bool> May { get; private init; } = _ => true;
+    public Func<DashboardPermission, bool> May { get; }
+
+    /// <summary>Not filtered by permissions. Show one only if its configuration is in this snapshot.</summary>
+    internal IReadOnlyList<FailingWebhook> FailingWebhooks { get; }
+
+    /// <summary>The objects that belong to no workload, such as Services, claims and plug-ins.</summary>
+    internal IEnumerable<ClusterItem> Supporting => _supporting.Concat(_hidden);
 
     private IEnumerable<Event> UnsortedEvents => _events.Select(item => (Event)item.View);
 
@@ -92,7 +113,10 @@ public sealed class ClusterSnapshot
     /// <param name="may">Called for every object, so it should cache its results.</param>
     public ClusterSnapshot Filter(Func<DashboardPermission, bool> may)
     {
-        return new(Items.Concat(_events).Where(IsVisible), Now) { Revision = Revision, May = may };
+        return new(Items.Concat(_events).Concat(_hidden).Where(IsVisible), Now, FailingWebhooks, may)
+        {
+            Revision = Revision,
+        };
 
         // A team can get its own namespace, but not list namespaces.
         bool IsVisible(ClusterItem item) => may(new("list", item.Key.Resource, item.Key.Namespace))
@@ -102,7 +126,9 @@ public sealed class ClusterSnapshot
     /// <summary>Returns the unfinished pods on a node.</summary>
     public IEnumerable<Pod> PodsOn(string node) => _podsByNode[node].Select(item => item.Pod!);
 
-    public string QueueOf(Pod pod) => _queueByNamespace.GetValueOrDefault(pod.Metadata.Namespace!) ?? Queue.DefaultName;
+    public string QueueOf(Pod pod) => QueueOf(pod.Metadata.Namespace!);
+
+    public string QueueOf(string @namespace) => _queueByNamespace.GetValueOrDefault(@namespace) ?? Queue.DefaultName;
 
     internal NodeUse UseOf(Node node) =>
         _uses.GetOrAdd(node.Metadata.Name, name => NodeUse.Of(node, _podsByNode[name]));

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
@@ -21,6 +22,7 @@ internal sealed class ClusterWatch
     private const int ObjectsPerCooldownSecond = 15_000;
 
     private readonly IResourceClient _client;
+    private readonly IServerAccess _server;
     private readonly TimeProvider _time;
     private readonly CancellationToken _stopping;
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem> _items = new();
@@ -28,6 +30,7 @@ internal sealed class ClusterWatch
     private readonly Task _running;
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _snapshotLock = new();
+    private volatile FailingWebhook[] _webhooks = [];
     private ClusterSnapshot? _snapshot;
     private long _snapshotVersion = -1;
     private long _cooldownUntil;
@@ -35,9 +38,10 @@ internal sealed class ClusterWatch
 
     /// <param name="kinds">Returns the kinds that are currently served.</param>
     public ClusterWatch(
-        IResourceClient client, Func<ResourceRegistry> kinds, TimeProvider time, CancellationToken stopping)
+        IResourceClient client, Func<ResourceRegistry> kinds, IServerAccess server, TimeProvider time,
+        CancellationToken stopping)
     {
-        (_client, _kinds, _time, _stopping) = (client, kinds, time, stopping);
+        (_client, _kinds, _server, _time, _stopping) = (client, kinds, server, time, stopping);
         _running = Task.Run(WatchKindsAsync);
     }
 
@@ -62,7 +66,7 @@ internal sealed class ClusterWatch
             var version = Volatile.Read(ref _version);
             var start = Stopwatch.GetTimestamp();
             if (_snapshot is not null && (version == _snapshotVersion || start < _cooldownUntil)) return _snapshot;
-            _snapshot = new(_items.Values, _time.GetUtcNow());
+            _snapshot = new(_items.Values, _time.GetUtcNow(), _webhooks);
             _snapshotVersion = version;
             var cooldownMax = Stopwatch.Frequency * _items.Count / ObjectsPerCooldownSecond;
             _cooldownUntil = start + Math.Min(CooldownFactor * (Stopwatch.GetTimestamp() - start), cooldownMax);
@@ -74,9 +78,8 @@ internal sealed class ClusterWatch
     /// <exception cref="ApiException">410 if the revision has been compacted.</exception>
     public async Task<ClusterSnapshot> ReadAsync(RevisionTime moment, CancellationToken cancellationToken)
     {
-        var query = ListQuery.All with { AtRevision = moment.Revision };
-        var lists = await Task.WhenAll(WatchedKind.Among(_kinds()).Select(async kind =>
-            (Kind: kind, (await _client.ListAsync(kind.Resource, query, cancellationToken)).Items)));
+        var lists = await Task.WhenAll(WatchedKind.Among(_kinds()).Select(async kind => (Kind: kind, (await _client
+            .ListAsync(kind.Resource, kind.Query with { AtRevision = moment.Revision }, cancellationToken)).Items)));
         // Most objects are unchanged, so reuse their cached items.
         return new(lists.SelectMany(list => list.Items.Select(item =>
             _items.TryGetValue(item.Key, out var known) && known.Object.ResourceVersion == item.ResourceVersion
@@ -101,6 +104,12 @@ internal sealed class ClusterWatch
             }
 
             await Task.WhenAll(lists);
+            if (!_server.FailingWebhooks.SequenceEqual(_webhooks))
+            {
+                _webhooks = [.. _server.FailingWebhooks];
+                Interlocked.Increment(ref _version);
+            }
+
             _listed.TrySetResult();
             await WaitAsync();
         }
@@ -114,14 +123,14 @@ internal sealed class ClusterWatch
         {
             try
             {
-                var list = await _client.ListAsync(kind.Resource, ListQuery.All, _stopping);
+                var list = await _client.ListAsync(kind.Resource, kind.Query, _stopping);
                 Replace(kind, list.Items);
                 listed.TrySetResult();
-                await foreach (var step in _client.WatchAsync(kind.Resource, ListQuery.All, list.Revision, _stopping))
+                await foreach (var step in _client.WatchAsync(kind.Resource, kind.Query, list.Revision, _stopping))
                 {
                     if (step.Object is not { } item) continue;
                     if (step.Type == WatchEventType.Deleted) _items.TryRemove(item.Key, out _);
-                    else _items[item.Key] = kind.Read(item);
+                    else _items[item.Key] = Stamped(kind.Read(item));
                     Interlocked.Increment(ref _version);
                 }
             }
@@ -139,6 +148,10 @@ internal sealed class ClusterWatch
 
         Replace(kind, []);
     }
+
+    // An EndpointSlice does not record when it lost its last endpoint.
+    private ClusterItem Stamped(ClusterItem item) =>
+        item.View is EndpointSlice ? item with { ObservedAt = _time.GetUtcNow().UtcDateTime } : item;
 
     private void Replace(WatchedKind kind, IReadOnlyList<ResourceObject> items)
     {

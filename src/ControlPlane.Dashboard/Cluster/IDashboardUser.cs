@@ -18,6 +18,9 @@ public interface IDashboardUser
     /// <summary>Drains nodes through <see cref="Client"/>.</summary>
     INodeDrain Drain { get; }
 
+    /// <summary>Applies manifests as this user.</summary>
+    IManifestApplier Manifests { get; }
+
     /// <summary>Returns whether the user has a permission now. Fast.</summary>
     bool May(DashboardPermission permission);
 

@@ -6,6 +6,9 @@ public interface IServerAccess
     /// <summary>Returns the current status of servers, certificates and plug-ins.</summary>
     Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken);
 
+    /// <summary>The admission webhooks whose last call from this server failed, in a stable order.</summary>
+    IEnumerable<FailingWebhook> FailingWebhooks => [];
+
     /// <summary>Returns the user who wrote a revision, or null if unknown.</summary>
     string? WriterOf(long revision);
 }

@@ -10,16 +10,23 @@ namespace ControlPlane.Dashboard.Cluster;
 /// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
 internal sealed record PodProblem(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
 {
+    /// <summary>The pod, if it cannot be scheduled.</summary>
+    public Pod? Unscheduled { get; init; }
+
     /// <param name="warnings">The pod's warning events, newest first.</param>
     /// <returns>Null if the pod is healthy, is starting or has succeeded.</returns>
     public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings)
     {
         var name = pod.Metadata.Name;
         var created = pod.Metadata.CreationTimestamp;
+        var unready = pod.Status.Conditions.Find("Ready")?.LastTransitionTime ?? created;
         if (pod.Status.Conditions.Find("PodScheduled") is { Status: "False" } unscheduled)
         {
             return new("cannot be scheduled", unscheduled.Message ?? "The scheduler has not reported a reason yet.",
-                null, $"describe pod {name}", created);
+                null, $"describe pod {name}", unscheduled.LastTransitionTime ?? created)
+            {
+                Unscheduled = pod,
+            };
         }
 
         foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
@@ -31,11 +38,11 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
         {
             var reported = new[] { pod.Status.Reason, pod.Status.Message }.Where(text => text is { Length: > 0 });
             var reason = string.Join(": ", reported);
-            return new("failed", reason.Length > 0 ? reason : "Its pod failed.", null, $"describe pod {name}", created);
+            return new("failed", reason.Length > 0 ? reason : "Its pod failed.", null, $"describe pod {name}", unready);
         }
 
         return pod is { IsReady: false, IsFinished: false } && Find(warnings, "Unhealthy") is { } probe
-            ? new("is not ready", probe, null, $"logs {name}", created)
+            ? new("is not ready", probe, null, $"logs {name}", unready)
             : null;
     }
 
@@ -45,6 +52,9 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
             ? $"logs {pod.Metadata.Name} -c {status.Name}" : $"logs {pod.Metadata.Name}";
         var ended = status.State.Terminated ?? status.LastState.Terminated;
         var since = ended?.FinishedAt ?? pod.Metadata.CreationTimestamp;
+        // The status keeps only the last exit, but a repeated event keeps the time of its first occurrence.
+        since = warnings.Where(warning => warning.Reason is "BackOff" or "Failed" && status.RestartCount > 0)
+            .Select(warning => warning.FirstTimestamp ?? since).Append(since).Min();
         if (status.State.Terminated is { ExitCode: not 0 } end)
         {
             return new("failed", DescribeExit(end), LastOutput(end, warnings), logs, since);

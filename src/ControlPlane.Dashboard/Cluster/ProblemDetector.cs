@@ -4,29 +4,55 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>
-/// Finds the problems that need attention. Reports at most one per workload or node, so that a thousand pods that fail
+/// Finds the problems that need attention. Reports at most one per object, so that a thousand pods that fail
 /// for the same reason produce one card.
 /// </summary>
 internal static class ProblemDetector
 {
+    private const int NodesComparedMax = 100;
+
     // Rejected pod creates are reported only by events, and older ones have probably been resolved.
     private static readonly TimeSpan FailedCreateAgeMax = TimeSpan.FromMinutes(20);
 
-    /// <returns>The problems, by severity and then newest first.</returns>
+    /// <returns>The problems: those of the whole cluster, then by tier, then by severity, then newest first.</returns>
     public static ImmutableArray<ClusterProblem> Of(ClusterSnapshot cluster)
     {
+        var ofWorkloads = cluster.Workloads.Select(workload => OfWorkload(cluster, workload)).OfType<ClusterProblem>()
+            .ToList();
+        var services = new ServiceProblems(cluster);
+        var queues = cluster.Queues.DistinctBy(item => item.Key.Name)
+            .ToDictionary(item => item.Key.Name, item => ((Queue)item.View).Spec);
         return
         [
-            .. cluster.Nodes.Where(node => !node.IsReady).Select(node => OfNode(cluster, node))
-                .Concat(cluster.Workloads.Select(workload => OfWorkload(cluster, workload)).OfType<ClusterProblem>())
-                .OrderBy(problem => problem.Rank).ThenByDescending(problem => problem.Since),
+            .. cluster.Nodes.Where(node => !node.IsReady).Select(node => OfNode(cluster, node)).Concat(ofWorkloads)
+                .Concat(services.Find(ofWorkloads)).Concat(ClaimProblems.Of(cluster))
+                .Concat(WebhookProblems.Of(cluster, services)).Concat(PluginProblems.Of(cluster))
+                .Select(problem => problem.About.Namespace is { } place && problem.Plugin is null
+                    ? problem with { Tier = TierOf(cluster.QueueOf(place), queues) } : problem)
+                .OrderBy(problem => problem.Tier).ThenBy(problem => problem.Rank)
+                .ThenByDescending(problem => problem.Since)
+                .ThenBy(problem => problem.About.Name, StringComparer.Ordinal),
         ];
+    }
+
+    // A queue inherits its parent's tier. The step count bounds a cycle of parents.
+    private static ProblemTier TierOf(string? queue, Dictionary<string, QueueSpec> queues)
+    {
+        for (var step = 0; step < queues.Count && queues.TryGetValue(queue ?? "", out var spec); step++)
+        {
+            if (Enum.TryParse<ProblemTier>(spec.Tier, ignoreCase: true, out var tier)) return tier;
+            queue = spec.Parent;
+        }
+
+        return ProblemTier.Standard;
     }
 
     private static ClusterProblem OfNode(ClusterSnapshot cluster, Node node)
@@ -52,8 +78,8 @@ internal static class ProblemDetector
         {
             // Its children get their own cards.
             var step = $"describe {workload.Item.Key.Resource.QualifiedName} {custom.Metadata.Name}";
-            return custom.Unready is not { } why ? null : New(
-                workload, ProblemRank.Waiting, "is not ready", why, null, step, custom.Metadata.CreationTimestamp);
+            return custom.Unready is not { } why ? null : New(workload, ProblemRank.Waiting, "is not ready", why, null,
+                step, custom.UnreadySince ?? custom.Metadata.CreationTimestamp);
         }
 
         if (view is CronJob)
@@ -69,15 +95,40 @@ internal static class ProblemDetector
 
         if (view is Job { IsComplete: true }) return null;
         var isFailedJob = view is Job { IsFailed: true };
-        var worst = pods
+        var problems = pods
             // A long-running workload replaces failed pods, such as evicted ones, so ignore them once it is at full
             // strength.
             .Where(pod => !pod.IsFinished || view is Job or Pod || workload.Progress.Done < workload.Progress.Wanted)
-            .Select(pod => PodProblem.Of(pod, cluster.WarningsAbout(pod.Metadata.Uid))).OfType<PodProblem>()
-            .GroupBy(problem => (problem.What, problem.Reason)).MaxBy(group => group.Count())?.MaxBy(one => one.Since);
+            .Select(pod => PodProblem.Of(pod, cluster.WarningsAbout(pod.Metadata.Uid))).OfType<PodProblem>().ToList();
+        var worst = problems.GroupBy(problem => (problem.What, problem.Reason)).MaxBy(group => group.Count())
+            ?.MaxBy(one => one.Since);
         if (isFailedJob) return OfFailedJob(workload, (Job)view, worst);
         if (worst is null) return OfFailedCreate(cluster, workload);
-        return New(workload, RankOf(workload, worst), worst.What, worst.Reason, worst.Output, worst.Step, worst.Since);
+        var since = problems.Where(problem => problem.What == worst.What).Min(problem => problem.Since);
+        return New(workload, RankOf(workload, worst), worst.What, worst.Reason, worst.Output, worst.Step, since) with
+        {
+            WaitsForCapacity = worst.Unscheduled is { } pod && problems.TrueForAll(one => one.Unscheduled is not null)
+                && worst.Reason.Contains("Insufficient ", StringComparison.Ordinal) && FitsEmptyNode(cluster, pod),
+        };
+    }
+
+    private static bool FitsEmptyNode(ClusterSnapshot cluster, Pod pod)
+    {
+        var requests = PodTotals.Requests(pod.Spec);
+        // The nodes of a large cluster have few sizes, and this runs for every snapshot.
+        var stride = (cluster.Nodes.Length / NodesComparedMax) + 1;
+        for (var i = 0; i < cluster.Nodes.Length; i += stride)
+        {
+            var allocatable = cluster.Nodes[i].Status.Allocatable;
+            if (requests.All(request =>
+                Quantity.TryParse(allocatable?.GetValueOrDefault(request.Key) ?? "0", out var capacity)
+                && request.Value <= capacity))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private static ClusterProblem OfFailedJob(WorkItem workload, Job job, PodProblem? pod)
@@ -114,7 +165,7 @@ internal static class ProblemDetector
                 && cluster.Now - ClusterSnapshot.TimeOf(warning) < FailedCreateAgeMax)
             {
                 return New(workload, RankOf(workload, null), "cannot create pods", warning.Message ?? "", null, step,
-                    ClusterSnapshot.TimeOf(warning));
+                    warning.FirstTimestamp ?? ClusterSnapshot.TimeOf(warning));
             }
         }
 
@@ -134,5 +185,8 @@ internal static class ProblemDetector
     private static ClusterProblem New(WorkItem workload, ProblemRank rank, string what, string reason, string? output,
         string step, DateTimeOffset since) => new(workload.Item.Key, rank, what, reason,
         string.IsNullOrWhiteSpace(output) ? null : output.Trim(),
-        workload.Item.Key.Namespace is { } place ? $"kubectl -n {place} {step}" : $"kubectl {step}", since);
+        workload.Item.Key.Namespace is { } place ? $"kubectl -n {place} {step}" : $"kubectl {step}", since)
+        {
+            HasLogs = step.StartsWith("logs ", StringComparison.Ordinal),
+        };
 }

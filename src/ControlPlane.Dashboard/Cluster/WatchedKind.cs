@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
@@ -6,10 +7,14 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
@@ -21,8 +26,18 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
     private static readonly ImmutableArray<WatchedKind> BuiltIn =
     [
         Of<Node>(), Of<Pod>(), Of<Event>(), Of<Queue>(), Of<Deployment>(), Of<ReplicaSet>(), Of<StatefulSet>(),
-        Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(),
+        Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(), Of<Service>(), Of<EndpointSlice>(),
+        Of<PersistentVolumeClaim>(), Of<StorageClass>(),
+        .. WebhookView.Resources.Select(kind => new WatchedKind(kind, item => new(item, WebhookView.Of(item)))),
+        new(Secret.Resource, item => new(item, PluginView.Of(item))) { Query = PluginView.Heads },
     ];
+
+    /// <summary>Selects the objects to watch.</summary>
+    public ListQuery Query { get; private init; } = ListQuery.All;
+
+    /// <summary>Returns whether objects of a kind are neither workloads nor parts of one.</summary>
+    public static bool IsSupporting(IResource view) =>
+        view is Service or PersistentVolumeClaim or StorageClass or WebhookView;
 
     /// <summary>Returns the built-in kinds that the pages use, and the first version of each custom kind.</summary>
     public static IEnumerable<WatchedKind> Among(ResourceRegistry kinds) => BuiltIn.Concat(kinds.All

@@ -28,6 +28,19 @@ internal sealed class DashboardSession : IDisposable
     /// <summary>False once the session has expired or was logged out, or its user was revoked.</summary>
     public bool IsActive => !_isRevoked && _login.IdentityOf(_token) is not null;
 
+    /// <summary>Returns the request's bearer token, or "" if it has none.</summary>
+    public static string TokenOf(HttpContext context)
+    {
+        const string Prefix = "Bearer ";
+        var authorization = context.Request.Headers.Authorization.ToString();
+        return authorization.StartsWith(Prefix, StringComparison.Ordinal) ? authorization[Prefix.Length..] : "";
+    }
+
+    /// <summary>Opens the session of the request's bearer token.</summary>
+    public static Task<DashboardSession?> OpenAsync(
+        HttpContext context, IDashboardLogin login, DashboardSources sources) =>
+        OpenAsync(context, TokenOf(context), login, sources);
+
     /// <summary>Returns null, and sets the response's status code, if the token is not an active session.</summary>
     public static async Task<DashboardSession?> OpenAsync(
         HttpContext context, string token, IDashboardLogin login, DashboardSources sources)

@@ -54,11 +54,13 @@ internal sealed class SectionText(string id)
 internal sealed record SectionStep(string Id, int Start, int Removed, string[] Lines);
 
 /// <param name="Pod">The pod that wrote the line, or null for a message from the dashboard.</param>
-internal sealed record LogLine(string? Pod, string Text);
+/// <param name="Time">When it was written, in milliseconds since the Unix epoch.</param>
+internal sealed record LogLine(string? Pod, string Text, long Time);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(SectionStep))]
 [JsonSerializable(typeof(LogLine))]
 [JsonSerializable(typeof(ActionRequest))]
 [JsonSerializable(typeof(ActionResponse))]
+[JsonSerializable(typeof(ApplyResponse))]
 internal sealed partial class LiveJson : JsonSerializerContext;

@@ -20,6 +20,8 @@ internal sealed class ShellEndpoint(
 {
     private const string Protocol = "shell";
 
+    private const string Shell = "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh";
+
     private static readonly TimeSpan SessionCheckInterval = TimeSpan.FromSeconds(1);
 
     public async Task ServeAsync(HttpContext context)
@@ -64,8 +66,7 @@ internal sealed class ShellEndpoint(
                 throw ApiErrors.BadRequest("\"at\" must be the address of a pod, such as /o/core/pods/shop/web-0");
             }
 
-            // The page is line-oriented and does not support cursor movement.
-            await user.RunTerminalAsync(pod, container, ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
+            await user.RunTerminalAsync(pod, container, ["sh", "-c", Shell], browser, cancellationToken);
         }
         catch (ApiException rejection)
         {

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -10,14 +11,18 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.Dashboard.Live;
 
 /// <summary>
-/// Streams the merged logs of a workload's pods to one browser: previous runs first, then new output, including that of
-/// pods created later.
+/// Streams the logs of a workload's pods to one browser, which merges them by time. Includes previous runs, and pods
+/// that are created later. With <c>download=true</c> it sends more lines and ends instead of following.
 /// </summary>
 internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvider time)
 {
     // Only the newest pods. More would produce more output than anyone can read.
     private const int PodsMax = 20;
-    private const long TailLines = 200;
+
+    // The existing lines of all pods together, to display and to download.
+    private const long TailLines = 4000;
+    private const long DownloadLines = 200_000;
+
     private const int WaitingLinesMax = 1000;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -37,7 +42,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         var lines = Channel.CreateBounded<LogLine>(WaitingLinesMax);
         // One reader for each run of a container.
         var readers = new Dictionary<(string Container, int Run), Task>();
-        var poll = Task.CompletedTask;
+        var isDownload = context.Request.Query["download"] == "true";
+        var (poll, isListed) = (Task.CompletedTask, false);
         var more = lines.Reader.WaitToReadAsync(linked.Token).AsTask();
         try
         {
@@ -45,12 +51,13 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
             {
                 if (poll.IsCompleted)
                 {
-                    foreach (var pod in PodsOf(visible.Of(cluster.Snapshot()), about)) ReadNewRuns(pod);
-                    poll = Task.Delay(PollInterval, time, linked.Token);
+                    if (!isDownload || !isListed) ReadNewPods();
+                    (poll, isListed) = (Task.Delay(PollInterval, time, linked.Token), true);
                 }
 
                 await Task.WhenAny(more, poll);
                 if (!more.IsCompleted) continue;
+                if (!await more) break;
                 while (lines.Reader.TryRead(out var line))
                 {
                     await context.Response.WriteAsync(
@@ -67,7 +74,20 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
             await Task.WhenAll(readers.Values);
         }
 
-        void ReadNewRuns(Pod pod)
+        void ReadNewPods()
+        {
+            var pods = PodsOf(visible.Of(cluster.Snapshot()), about).ToList();
+            foreach (var pod in pods) ReadNewRuns(pod, (isDownload ? DownloadLines : TailLines) / pods.Count);
+            if (isDownload) readers.Add(("", 0), CompleteAsync(Task.WhenAll(readers.Values)));
+        }
+
+        async Task CompleteAsync(Task reading)
+        {
+            await Task.WhenAny(reading);
+            lines.Writer.Complete();
+        }
+
+        void ReadNewRuns(Pod pod, long tailLines)
         {
             foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
             {
@@ -76,8 +96,13 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
                 var container = $"{pod.Metadata.Uid}/{status.Name}";
                 if (!hasRun || readers.ContainsKey((container, status.RestartCount))) continue;
                 var isFirst = readers.Keys.All(known => known.Container != container);
+                var query = new PodLogQuery(
+                    pod.Metadata.Namespace!, pod.Metadata.Name, status.Name, Follow: !isDownload, TailLines: tailLines)
+                {
+                    Timestamps = true,
+                };
                 readers.Add((container, status.RestartCount), ReadAsync(
-                    pod, status.Name, withPrevious: isFirst && status.RestartCount > 0, lines.Writer, linked.Token));
+                    pod, query, withPrevious: isFirst && status.RestartCount > 0, lines.Writer, linked.Token));
             }
         }
     }
@@ -88,35 +113,48 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         .Take(PodsMax);
 
     private async Task ReadAsync(
-        Pod pod, string container, bool withPrevious, ChannelWriter<LogLine> lines, CancellationToken cancellationToken)
+        Pod pod, PodLogQuery query, bool withPrevious, ChannelWriter<LogLine> lines,
+        CancellationToken cancellationToken)
     {
         var name = pod.Spec.Containers.Length + pod.Spec.InitContainers.Length > 1
-            ? $"{pod.Metadata.Name}/{container}" : pod.Metadata.Name;
-        var query = new PodLogQuery(pod.Metadata.Namespace!, pod.Metadata.Name, container, TailLines: TailLines);
+            ? $"{pod.Metadata.Name}/{query.Container}" : pod.Metadata.Name;
+        var (latest, previousEnd) = (pod.Metadata.CreationTimestamp.ToUnixTimeMilliseconds(), long.MinValue);
         try
         {
             if (withPrevious)
             {
-                await CopyAsync(query with { Previous = true });
-                await lines.WriteAsync(new(name, "— restarted —"), cancellationToken);
+                await CopyAsync(query with { Previous = true, Follow = false });
+                await lines.WriteAsync(new(name, "— restarted —", previousEnd = latest), cancellationToken);
             }
 
-            await CopyAsync(query with { Follow = true });
+            await CopyAsync(query);
         }
         catch (Exception rejection) when (rejection is ApiException or IOException)
         {
             // Do not report a pod that was just deleted.
             if (rejection is ApiException { IsNotFound: true }) return;
-            lines.TryWrite(new(null, $"{name}: {rejection.Message}"));
+            lines.TryWrite(new(null, $"{name}: {rejection.Message}", time.GetUtcNow().ToUnixTimeMilliseconds()));
         }
         catch (OperationCanceledException)
         {
             // The browser disconnected, or the server is shutting down.
         }
 
-        async Task WriteAsync(IEnumerable<string> texts)
+        async Task WriteAsync(IEnumerable<string> stamped)
         {
-            foreach (var text in texts) await lines.WriteAsync(new(name, text), cancellationToken);
+            foreach (var line in stamped)
+            {
+                // The later parts of a very long line have no timestamp.
+                var text = line;
+                if (line.IndexOf(' ', StringComparison.Ordinal) is > 0 and var space
+                    && Timestamps.TryParse(line[..space], out var written))
+                {
+                    (latest, text) = (written.ToUnixTimeMilliseconds(), line[(space + 1)..]);
+                }
+
+                // While a container is in back-off, its current log is also its previous one.
+                if (latest > previousEnd) await lines.WriteAsync(new(name, text, latest), cancellationToken);
+            }
         }
 
         async Task CopyAsync(PodLogQuery part)

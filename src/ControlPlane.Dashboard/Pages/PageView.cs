@@ -20,7 +20,7 @@ public sealed record PageView(
     public static readonly ImmutableArray<(string Path, string Tab)> Tabs =
     [
         ("/", "Overview"), ("/work", "Workloads"), ("/nodes", "Nodes"), ("/queues", "Queues"),
-        ("/cluster", "Cluster"),
+        ("/cluster", "Cluster"), ("/apply", "Apply"),
     ];
 
     /// <summary>The sections at the top of every page: the displayed time and the search results.</summary>
@@ -100,6 +100,7 @@ public sealed record PageView(
             "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
             "/queues" => [new("shares", typeof(QueueTable)), new("waiting", typeof(PendingPods))],
             "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
+            "/apply" => [new("apply-targets", typeof(ApplyTargets))],
             _ => [],
         };
         return sections.IsEmpty ? null : new(address, Tabs.First(tab => tab.Path == path).Tab, sections, filter)

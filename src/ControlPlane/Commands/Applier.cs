@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.FieldManagement;
+using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Commands;
@@ -20,6 +20,9 @@ internal sealed record Applied(ResourceObject Object, string Outcome)
     public override string ToString() => $"{ObjectLabel.Of(Object)} {Outcome}";
 }
 
+/// <summary>Returns all resources that the server serves.</summary>
+internal delegate Task<ImmutableArray<ResourceDescriptor>> ServedResources(CancellationToken cancellationToken);
+
 /// <summary>How to apply manifests.</summary>
 /// <param name="ForceConflicts">Whether a server-side apply takes fields from other managers.</param>
 /// <param name="FieldManager">Null for the name that kubectl uses, so that the two tools share field ownership.</param>
@@ -30,7 +33,7 @@ internal sealed record ApplyMode(bool IsServerSide = false, bool ForceConflicts 
 /// with a three-way merge against the last applied configuration.
 /// </summary>
 internal sealed partial class Applier(
-    IResourceClient client, ResourceDiscovery discovery, string @namespace, bool isDryRun = false)
+    IResourceClient client, ServedResources resources, string @namespace, bool isDryRun = false)
 {
     // A status update can race with any one attempt. Five conflicts in a row mean that another client is writing the
     // object.
@@ -49,7 +52,10 @@ internal sealed partial class Applier(
     public ApplyMode Mode { get; init; } = new();
 
     private WriteQuery Write =>
-        new(Mode.FieldManager ?? (Mode.IsServerSide ? "kubectl" : "kubectl-client-side-apply"), isDryRun);
+        new(Mode.FieldManager ?? (Mode.IsServerSide ? "kubectl" : "kubectl-client-side-apply"), isDryRun)
+        {
+            IsStrict = true,
+        };
 
     /// <exception cref="ApiException">
     /// The server rejected the object. The message includes the file and line.
@@ -155,8 +161,9 @@ internal sealed partial class Applier(
     public async Task<ResourceDescriptor> ResourceOf(ManifestItem manifest, CancellationToken cancellationToken)
     {
         var kind = manifest.Kind;
-        if (await discovery.FindAsync(kind, cancellationToken) is { } resource) return resource;
-        var served = await discovery.ServedAsync(cancellationToken);
+        if (KindTable.Served.TryFind(kind, out var builtIn)) return builtIn;
+        var served = await resources(cancellationToken);
+        if (served.FirstOrDefault(one => one.Kind == kind) is { } resource) return resource;
         var sameKind =
             served.FirstOrDefault(one => string.Equals(one.Kind.Kind, kind.Kind, StringComparison.OrdinalIgnoreCase));
         if (sameKind is not null)

@@ -101,7 +101,7 @@ internal static class ApplyCommand
         Cluster cluster, IReadOnlyList<ManifestItem> manifests,
             bool isDryRun, Terminal terminal, CancellationToken cancellationToken, ApplyMode? mode = null)
     {
-        var applier = new Applier(cluster.Client, cluster.Discovery, cluster.Namespace, isDryRun)
+        var applier = new Applier(cluster.Client, cluster.Discovery.ServedAsync, cluster.Namespace, isDryRun)
         {
             IsNamespaceFixed = cluster.HasExplicitNamespace,
             Mode = mode ?? new(),

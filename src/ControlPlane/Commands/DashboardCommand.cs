@@ -15,7 +15,7 @@ internal static class DashboardCommand
             "dashboard", "Print a single-use login link for the dashboard. It expires after an hour.", """
             controlplane dashboard
             controlplane dashboard --open
-            """) { open };
+            """) { open, DashboardTokenCommand.Create(terminal) };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {

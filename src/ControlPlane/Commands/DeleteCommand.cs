@@ -153,7 +153,7 @@ internal static class DeleteCommand
     private static async Task<IReadOnlyList<ResourceKey>> OfFiles(
         Cluster cluster, string[] paths, Terminal terminal, CancellationToken cancellationToken)
     {
-        var applier = new Applier(cluster.Client, cluster.Discovery, cluster.Namespace)
+        var applier = new Applier(cluster.Client, cluster.Discovery.ServedAsync, cluster.Namespace)
         {
             IsNamespaceFixed = cluster.HasExplicitNamespace,
         };

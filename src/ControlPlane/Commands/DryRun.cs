@@ -15,7 +15,7 @@ namespace ControlPlane.Commands;
 /// A server-side dry run retains nothing. So once a manifest adds or changes an object that admission reads, such as a
 /// Namespace or PriorityClass, new objects are admitted in this process against a copy.
 /// </remarks>
-internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
+internal sealed class DryRun(IResourceClient client, ServedResources resources, string @namespace) : IAsyncDisposable
 {
     private static readonly ImmutableArray<string> ReadByAdmission =
     [
@@ -26,10 +26,19 @@ internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
     private readonly HashSet<(string Group, string Kind)> _definedKinds = [];
     private ScratchApi? _copy;
 
+    /// <inheritdoc cref="Applier.IsNamespaceFixed"/>
+    public bool IsNamespaceFixed { get; init; }
+
+    /// <summary>Reads the objects for the copy. By default, the client that applies.</summary>
+    public IResourceClient? CopySource { get; init; }
+
+    /// <summary>Throws if the user may not create an object. The copy authorizes nothing itself.</summary>
+    public Action<ResourceKey>? AuthorizeCreate { get; init; }
+
     /// <summary>
     /// Returns the object as it would be stored, or null for a custom object whose CRD or namespace does not exist yet.
     /// </summary>
-    public async Task<ResourceObject?> ApplyAsync(ManifestItem manifest, CancellationToken cancellationToken)
+    public async Task<Applied?> ApplyAsync(ManifestItem manifest, CancellationToken cancellationToken)
     {
         if (_definedKinds.Contains((manifest.Kind.Group, manifest.Kind.Kind))) return null;
         if (manifest.Kind.Kind == "CustomResourceDefinition")
@@ -37,49 +46,40 @@ internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
             _definedKinds.Add((manifest.Body.Text("spec", "group"), manifest.Body.Text("spec", "names", "kind")));
         }
 
-        var applier = ApplierOf(cluster.Client);
+        var applier = ApplierOf(client);
         var resource = await applier.ResourceOf(manifest, cancellationToken);
         var key = new ResourceKey(resource, applier.NamespaceFor(manifest, resource), manifest.Name);
         if (_copy is not null && (key.Name.Length == 0 || !await ExistsAsync(key, cancellationToken)))
         {
+            AuthorizeCreate?.Invoke(key);
             if (!KindTable.Served.TryFind(resource.Kind, out _)) return null;
             applier = ApplierOf(_copy.Client);
         }
 
-        var (applied, outcome) = await applier.ApplyAsync(manifest, cancellationToken);
-        if (outcome == "unchanged" || !ReadByAdmission.Contains(resource.Kind.Kind)) return applied;
+        var applied = await applier.ApplyAsync(manifest, cancellationToken);
+        if (applied.Outcome == "unchanged" || !ReadByAdmission.Contains(resource.Kind.Kind)) return applied;
         if (_copy is null) await CopyAsync(_copy = new(), cancellationToken);
-        await _copy.PutAsync(applied, cancellationToken);
+        await _copy.PutAsync(applied.Object, cancellationToken);
         return applied;
     }
 
     /// <summary>Returns a pod as it would be stored, with its priority and its namespace's defaults.</summary>
-    public async Task<ResourceObject> CreatePodAsync(
-        string? @namespace, JsonObject pod, CancellationToken cancellationToken)
-    {
-        // The server has already sent the same warnings for the template.
-        cluster.Warnings.IsMuted = true;
-        var admitted = await (_copy?.Client ?? cluster.Client).CreateAsync(Pod.Resource, @namespace,
-            Manifests.Bytes(pod), WriteQuery.Default with { DryRun = true }, cancellationToken);
-        cluster.Warnings.IsMuted = false;
-        return admitted;
-    }
+    public Task<ResourceObject> CreatePodAsync(string? place, JsonObject pod, CancellationToken cancellationToken) =>
+        (_copy?.Client ?? client).CreateAsync(
+            Pod.Resource, place, Manifests.Bytes(pod), WriteQuery.Default with { DryRun = true }, cancellationToken);
 
     public ValueTask DisposeAsync() => _copy?.DisposeAsync() ?? ValueTask.CompletedTask;
 
-    private Applier ApplierOf(IResourceClient client) =>
-        new(client, cluster.Discovery, cluster.Namespace, isDryRun: true)
-        {
-            IsNamespaceFixed = cluster.HasExplicitNamespace,
-        };
+    private Applier ApplierOf(IResourceClient target) =>
+        new(target, resources, @namespace, isDryRun: true) { IsNamespaceFixed = IsNamespaceFixed };
 
     private async Task CopyAsync(ScratchApi copy, CancellationToken cancellationToken)
     {
-        var served = await cluster.Discovery.ServedAsync(cancellationToken);
+        var served = await resources(cancellationToken);
         foreach (var resource in KindTable.Served.All.Where(resource =>
             ReadByAdmission.Contains(resource.Kind.Kind) && served.Any(other => other.Kind == resource.Kind)))
         {
-            var list = await cluster.Client.ListAsync(resource, ListQuery.All, cancellationToken);
+            var list = await (CopySource ?? client).ListAsync(resource, ListQuery.All, cancellationToken);
             foreach (var item in list.Items) await copy.PutAsync(item, cancellationToken);
         }
     }
@@ -88,7 +88,7 @@ internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
     {
         try
         {
-            await cluster.Client.GetAsync(key, cancellationToken);
+            await client.GetAsync(key, cancellationToken);
             return true;
         }
         catch (ApiException absent) when (absent.IsNotFound)

@@ -60,6 +60,16 @@ internal static class Manifests
         return manifests;
     }
 
+    /// <summary>Reads the objects of one file's content, with lists flattened.</summary>
+    /// <param name="file">The name for error messages.</param>
+    /// <exception cref="ManifestException">It is malformed, or an object lacks a required field.</exception>
+    public static IReadOnlyList<ManifestItem> Parse(ReadOnlySpan<byte> content, string file)
+    {
+        var manifests = new List<ManifestItem>();
+        Collect(YamlDocuments.Read(content, file), manifests);
+        return manifests;
+    }
+
     /// <summary>Returns the quick-start manifests that are embedded in the binary.</summary>
     public static IReadOnlyList<ManifestItem> Demo()
     {

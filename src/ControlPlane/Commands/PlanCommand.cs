@@ -1,15 +1,6 @@
-using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text;
-using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
-using ControlPlane.Controllers.Planning;
 
 namespace ControlPlane.Commands;
 
@@ -56,100 +47,19 @@ internal static class PlanCommand
     private static async Task<List<ObjectPlan>> PlanAsync(
         Cluster cluster, IReadOnlyList<ManifestItem> manifests, CancellationToken cancellationToken)
     {
-        var existing = await PlacementPlanner.ReadAsync(cluster.Client, cancellationToken);
-        await using var dryRun = new DryRun(cluster);
-        var objects = new List<ResourceObject>();
+        await using var dryRun = new DryRun(cluster.Client, cluster.Discovery.ServedAsync, cluster.Namespace)
+        {
+            IsNamespaceFixed = cluster.HasExplicitNamespace,
+        };
+        var admitted = new List<ResourceObject>();
         foreach (var manifest in ApplyCommand.Ordered(manifests))
         {
             // Admission fills in the defaults.
-            if (await dryRun.ApplyAsync(manifest, cancellationToken) is not { } applied) continue;
-            // If two manifests define the same object, the later one wins.
-            objects.RemoveAll(item => item.Key == applied.Key);
-            objects.Add(applied);
-            if (applied.Resource == Pod.Resource || !PlacementPlanner.Kinds.Contains(applied.Resource)) continue;
-            existing.RemoveAll(item => item.Key == applied.Key);
-            existing.Add(applied);
+            if (await dryRun.ApplyAsync(manifest, cancellationToken) is { } applied) admitted.Add(applied.Object);
         }
 
-        existing = [.. existing.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
-        var nodes = existing.FindAll(item => item.Resource.Kind == Node.Resource.Kind);
-        var wanted = new List<(string Label, int StayingCount, List<ResourceObject> Pods)>();
-        foreach (var applied in objects)
-        {
-            var pods = PodsOf(applied, nodes);
-            if (pods.Count == 0 && WorkloadPods.TemplateOf(applied.ToDocument()) is null) continue;
-            var running = existing.FindAll(item => item.Resource.Kind == Pod.Resource.Kind && IsOf(item, applied));
-            var stays = await HasSameTemplateAsync(cluster.Client, applied, cancellationToken);
-            var present = ExistingPods.Of(applied, stays ? running : [], pods);
-            // Pods with an outdated template are replaced and free their resources. Pending pods are planned like
-            // missing ones.
-            existing.RemoveAll(stays
-                ? pod => present.Waiting.Contains(pod) || present.Surplus.Contains(pod)
-                : running.Contains);
-            wanted.Add((ObjectLabel.Of(applied), present.PlacedCount,
-                [.. present.Waiting, .. await AdmitAsync(dryRun, applied, present.Missing, cancellationToken)]));
-        }
-
-        var placements = PlacementPlanner.Plan(existing, [.. wanted.SelectMany(one => one.Pods)])
-            .ToDictionary(pod => pod.Pod.Uid);
-        return wanted.ConvertAll(one => new ObjectPlan(
-            one.Label, one.StayingCount, one.Pods.ConvertAll(pod => placements[pod.Uid])));
-    }
-
-    private static IReadOnlyList<JsonObject> PodsOf(ResourceObject workload, IEnumerable<ResourceObject> nodes)
-    {
-        try
-        {
-            return WorkloadPods.Of(workload, nodes);
-        }
-        catch (ArgumentException tooMany)
-        {
-            throw new CommandException($"{ObjectLabel.Of(workload)}: {tooMany.Message}");
-        }
-    }
-
-    private static bool IsOf(ResourceObject pod, ResourceObject workload)
-    {
-        if (workload.Resource.Kind == Pod.Resource.Kind) return pod.Key == workload.Key;
-        var labels = pod.As<Pod>().Metadata.Labels;
-        var selector = workload.ToDocument().Object("spec", "selector");
-        var wanted = selector?.Object("matchLabels") ?? selector;
-        return pod.Namespace == workload.Namespace && !pod.As<Pod>().IsFinished && wanted is { Count: > 0 }
-            && wanted.All(label => labels?.GetValueOrDefault(label.Key) == wanted.Text(label.Key));
-    }
-
-    private static async Task<bool> HasSameTemplateAsync(
-        IResourceClient client, ResourceObject applied, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var current = (await client.GetAsync(applied.Key, cancellationToken)).ToDocument();
-            return applied.Resource.Kind == Pod.Resource.Kind || JsonNode.DeepEquals(
-                WorkloadPods.TemplateOf(current), WorkloadPods.TemplateOf(applied.ToDocument()));
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return false;
-        }
-    }
-
-    /// <summary>Returns the pods after admission, with their priority and their namespace's defaults.</summary>
-    private static async Task<IEnumerable<ResourceObject>> AdmitAsync(DryRun dryRun, ResourceObject workload,
-        ImmutableArray<JsonObject> pods, CancellationToken cancellationToken)
-    {
-        if (pods.IsEmpty) return [];
-        var isPod = workload.Resource.Kind == Pod.Resource.Kind;
-        // The pods are identical except for node affinity, so admit only the first.
-        var admitted = isPod ? workload : await dryRun.CreatePodAsync(workload.Namespace, pods[0], cancellationToken);
-        return pods.Select(pod =>
-        {
-            var document = admitted.ToDocument();
-            var name = pod.Metadata().Text("name");
-            var uid = $"{workload.Resource.Kind}/{workload.Namespace}/{workload.Name}/{name}";
-            (document.Metadata()["name"], document.Metadata()["uid"]) = (name, uid);
-            if (pod.Object("spec", "affinity") is { } affinity) document["spec"]!["affinity"] = affinity.DeepClone();
-            return new ResourceObject(Pod.Resource, workload.Namespace, name, uid, 1,
-                Encoding.UTF8.GetBytes(document.ToJsonString()));
-        });
+        // The pods would repeat the warnings for their templates.
+        cluster.Warnings.IsMuted = true;
+        return await ManifestPlanner.PlanAsync(cluster.Client, dryRun, admitted, cancellationToken);
     }
 }

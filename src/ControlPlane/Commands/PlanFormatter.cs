@@ -1,14 +1,18 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
 
 namespace ControlPlane.Commands;
 
 /// <summary>The predicted placements of one object's pods.</summary>
-/// <param name="Label">The object, such as <c>deployment.apps/web</c>.</param>
 /// <param name="StayingCount">The number of existing pods that are kept.</param>
-internal sealed record ObjectPlan(string Label, int StayingCount, IReadOnlyList<PlannedPod> Pods);
+internal sealed record ObjectPlan(ResourceKey Key, int StayingCount, IReadOnlyList<PlannedPod> Pods)
+{
+    /// <summary>The object, such as <c>deployment.apps/web</c>.</summary>
+    public string Label => ObjectLabel.Of(Key.Resource, Key.Name);
+}
 
 /// <summary>Formats the output of <c>controlplane plan</c>. Pure.</summary>
 internal static class PlanFormatter

@@ -15,6 +15,9 @@ internal sealed class UserApi(ApiConnection connection)
     private const string RbacGroup = "rbac.authorization.k8s.io", Rbac = $"/apis/{RbacGroup}/v1";
     private const string Records = $"/api/v1/namespaces/{UserRecords.Namespace}/configmaps";
 
+    /// <exception cref="CommandException">The server has no RBAC.</exception>
+    public Task RequireRbacAsync(CancellationToken cancellationToken) => GetAsync(Rbac, cancellationToken);
+
     /// <exception cref="CommandException">The ClusterRole does not exist.</exception>
     public async Task RequireRoleAsync(string role, CancellationToken cancellationToken)
     {

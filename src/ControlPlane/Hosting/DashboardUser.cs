@@ -20,6 +20,8 @@ internal sealed class DashboardUser(ApiServerHost api, Caller caller) : IDashboa
 
     public INodeDrain Drain => new NodeDrain(api.Client.For(caller));
 
+    public IManifestApplier Manifests => new DashboardApplier(api, caller);
+
     public bool May(DashboardPermission permission) => api.Authorizer.Allows(caller, RequestFor(permission));
 
     public ApiException DenialOf(DashboardPermission permission) => Denials.Of(caller, RequestFor(permission));

@@ -25,6 +25,10 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
             await PluginTable.ReadAsync(api.Client, api.Revisions.Newest, cancellationToken)),
     ];
 
+    public IEnumerable<FailingWebhook> FailingWebhooks => api.FailingWebhooks().Select(failure =>
+        new FailingWebhook(
+            failure.Id.Configuration, failure.Id.Revision, failure.Id.Name, failure.Cause, failure.Since));
+
     public string? WriterOf(long revision) => api.WriterOf(revision);
 
     private static string ExpiryOf(string pem)

@@ -9,7 +9,7 @@ namespace ControlPlane.Security;
 
 /// <summary>
 /// Issues the dashboard's login links and sessions, which carry their user's identity. They are valid on every server
-/// and survive restarts.
+/// and survive restarts, but expire no later than the credential that requested the link.
 /// </summary>
 internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvider time) : IDashboardLogin
 {
@@ -32,6 +32,7 @@ internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvide
         {
             Uid = user.Text("uid"),
             Credential = user.Text("credential"),
+            Expires = Timestamps.TryParse(user.Text("expires"), out var expires) ? expires : null,
             Extra = (user.Object("extra") ?? [])
                 .ToImmutableDictionary(entry => entry.Key, entry => entry.Value.Texts().ToImmutableArray()),
         };
@@ -45,17 +46,21 @@ internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvide
         if (caller.Uid.Length > 0) user["uid"] = caller.Uid;
         if (caller.Credential.Length > 0) user["credential"] = caller.Credential;
         foreach (var (key, values) in caller.Extra) user.ObjectOrNew("extra").SetTexts(key, values);
-        return _links.Issue(LinkLifetime, user.ToJsonString()).Ticket;
+        if (caller.Expires is { } expires) user["expires"] = Timestamps.Format(expires);
+        return _links.Issue(Limit(LinkLifetime, caller), user.ToJsonString()).Ticket;
     }
 
     /// <summary>Issues an administrator's ticket, for the user who started the server.</summary>
     public string IssueAdministratorLink() => _links.Issue(LinkLifetime, ConsoleIdentity).Ticket;
 
     public string? Redeem(string ticket) => _links.PayloadOf(ticket) is { } identity && _links.Revoke(ticket)
-        ? _sessions.Issue(SessionLifetime, identity).Ticket
+        ? _sessions.Issue(Limit(SessionLifetime, CallerOf(identity)), identity).Ticket
         : null;
 
     public string? IdentityOf(string session) => _sessions.PayloadOf(session);
 
     public void LogOut(string session) => _sessions.Revoke(session);
+
+    private TimeSpan Limit(TimeSpan lifetime, Caller caller) =>
+        caller.Expires - time.GetUtcNow() is { } remaining && remaining < lifetime ? remaining : lifetime;
 }

@@ -92,7 +92,7 @@ public sealed class ApplierTests : IDisposable
     private Task<Applied> ApplyAsync(string yaml)
     {
         var document = YamlDocuments.Read(yaml, "x.yaml")[0];
-        var applier = new Applier(new HttpResourceClient(_connection), new ResourceDiscovery(_connection),
+        var applier = new Applier(new HttpResourceClient(_connection), new ResourceDiscovery(_connection).ServedAsync,
             "demo")
         { IsNamespaceFixed = true };
         return applier.ApplyAsync(new((JsonObject)document.Root, document), CancellationToken.None);

@@ -23,7 +23,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Tests.Dashboard;
 
 /// <summary>The dashboard on a real API server, used by users with roles.</summary>
-public sealed class DashboardPermissionTests(ServerFixture server) : IClassFixture<ServerFixture>, IAsyncLifetime
+public sealed partial class DashboardPermissionTests(ServerFixture server)
+    : IClassFixture<ServerFixture>, IAsyncLifetime
 {
     private const string Container = "containers: [{name: c, image: i}]";
     private const string Selected =
@@ -76,11 +77,11 @@ public sealed class DashboardPermissionTests(ServerFixture server) : IClassFixtu
     [Fact]
     public void Every_route_is_static_or_covered_by_a_test_below()
     {
-        string[] covered = ["/live", "/log", "/do", "/shell"];
+        string[] covered = ["/live", "/log", "/do", "/shell", "/manifests"];
         var routes = ((IEndpointRouteBuilder)_app).DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => ((RouteEndpoint)endpoint).RoutePattern.RawText!)
             .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/login", "/logout"])
-            .Where(route => !Path.HasExtension(route));
+            .Where(route => !Path.HasExtension(route) && route != "/tools/{asset}");
         Assert.Equal(covered.Order(), routes.Order());
     }
 

@@ -311,6 +311,8 @@ public sealed class DashboardTests
 
         public INodeDrain Drain => throw new NotSupportedException();
 
+        public IManifestApplier Manifests => throw new NotSupportedException();
+
         public bool May(DashboardPermission permission) => true;
 
         public ApiException DenialOf(DashboardPermission permission) => throw new NotSupportedException();

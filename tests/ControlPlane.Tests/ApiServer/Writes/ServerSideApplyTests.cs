@@ -77,7 +77,11 @@ public sealed class ServerSideApplyTests(ServerFixture server) : IClassFixture<S
         async Task<JsonObject> RunAsync(ApplyMode mode, string data)
         {
             var document = YamlDocuments.Read(Map(data) + "\nmetadata: {name: c}", "x.yaml")[0];
-            var applier = new Applier(new HttpResourceClient(connection), new(connection), @namespace) { Mode = mode };
+            var applier = new Applier(
+                new HttpResourceClient(connection), new ResourceDiscovery(connection).ServedAsync, @namespace)
+            {
+                Mode = mode,
+            };
             return (await applier.ApplyAsync(new((JsonObject)document.Root, document), default)).Object.ToDocument();
         }
     }

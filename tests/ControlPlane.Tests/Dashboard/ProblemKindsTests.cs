@@ -1,0 +1,189 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Backends;
+using ControlPlane.Dashboard.Actions;
+using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Tests.ApiServer.Writes;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Dashboard;
+
+/// <summary>Tests the problems of kinds other than workloads, and the order and start time of all problems.</summary>
+public sealed class ProblemKindsTests
+{
+    private const string Created = "2026-01-01T00:00:00Z";
+    private const string Ready = "status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}";
+
+    private const string Crashing = """
+        status: {phase: Running, containerStatuses: [{name: c, restartCount: 7,
+         state: {waiting: {reason: CrashLoopBackOff}},
+         lastState: {terminated: {exitCode: 1, finishedAt: '2026-01-05T00:15:00Z'}}}]}
+        """;
+
+    private readonly List<ClusterItem> _items = [];
+    private readonly List<FailingWebhook> _webhooks = [];
+
+    private ClusterSnapshot Cluster => new(_items, DateTimeOffset.UtcNow, _webhooks);
+
+    [Fact]
+    public void A_service_whose_selector_matches_no_pod_names_the_labels_that_exist()
+    {
+        Add("Pod", "ns/p", Ready, "labels: {app: web}");
+        Add("Service", "ns/typo", "spec: {selector: {app: wbe}}");
+        Add("Service", "ns/external", "spec: {type: ExternalName}");
+        Add("Service", "ns/fine", "spec: {selector: {app: web}, ports: [{port: 80}]}");
+        Add("EndpointSlice", "ns/fine-1", "ports: [{port: 80}], endpoints: [{conditions: {ready: true}}]",
+            "labels: {kubernetes.io/service-name: fine}");
+        AssertProblems(
+            "typo has no endpoints: Its selector app=wbe matches no pod. Pods in its namespace have app=web.");
+        Assert.Empty(Cluster.Filter(permission => permission.Resource.Plural != "pods").Problems);
+        Assert.Empty(Cluster.Filter(permission => permission.Resource.Plural != "endpointslices").Problems);
+    }
+
+    [Fact]
+    public void A_service_of_a_starting_or_idle_workload_is_not_a_problem_but_a_wrong_port_name_is()
+    {
+        Add("Deployment", "ns/idle", "spec: {replicas: 0, template: {metadata: {labels: {app: idle}}}}");
+        Add("Pod", "ns/starting", "status: {phase: Pending}", "labels: {app: starting}");
+        Add("Pod", "ns/up", $"spec: {{containers: [{{name: c, ports: [{{name: web}}]}}]}}, {Ready}",
+            "labels: {app: up}");
+        Add("Service", "ns/idle", "spec: {selector: {app: idle}}");
+        Add("Service", "ns/starting", "spec: {selector: {app: starting}}");
+        Add("Service", "ns/up", "spec: {selector: {app: up}, ports: [{port: 80, targetPort: http}]}");
+        AssertProblems("up has no endpoints: Its targetPort http is not the name of a port of its pods.");
+    }
+
+    [Fact]
+    public void A_crash_loop_dates_from_its_first_crash_and_explains_its_service()
+    {
+        var pod = Add("Pod", "ns/p", Crashing, "labels: {app: p}");
+        Add("Service", "ns/s", "spec: {selector: {app: p}}");
+        Add("Event", "ns/e", $"type: Warning, reason: BackOff, involvedObject: {{uid: {pod.Uid}}}, "
+            + "firstTimestamp: '2026-01-05T00:00:00Z', lastTimestamp: '2026-01-05T00:15:00Z'");
+        Assert.Equal(pod.Key, Cluster.Problems.Single(problem => problem.About.Name == "s").CausedBy);
+        Assert.All(Cluster.Problems, problem => Assert.Equal("2026-01-05T00:00:00Z", Timestamps.Format(problem.Since)));
+    }
+
+    [Fact]
+    public void A_claim_is_a_problem_unless_it_is_bound_or_waits_for_its_first_pod()
+    {
+        Add("StorageClass", "local", "provisioner: controlplane.dev/local");
+        Add("PersistentVolumeClaim", "ns/bound", "status: {phase: Bound}");
+        Add("PersistentVolumeClaim", "ns/waits", "spec: {storageClassName: local}");
+        Add("PersistentVolumeClaim", "ns/typo", "spec: {storageClassName: fast}");
+        Add("PersistentVolumeClaim", "ns/lost", "spec: {volumeName: v}, status: {phase: Lost}");
+        var block = Add("PersistentVolumeClaim", "ns/block", "spec: {storageClassName: local}");
+        Add("Event", "ns/e", $"type: Warning, message: use Filesystem, involvedObject: {{uid: {block.Uid}}}");
+        AssertProblems(
+            "lost has lost its volume: The PersistentVolume v no longer exists.",
+            "block is not bound: use Filesystem", "typo is not bound: The storage class fast does not exist.");
+    }
+
+    [Fact]
+    public void A_webhook_is_a_problem_if_its_service_is_missing_or_its_last_call_failed()
+    {
+        const string Kind = "ValidatingWebhookConfiguration";
+        Add(Kind, "gone", "webhooks: [{name: a, clientConfig: {service: {namespace: ns, name: s}}}]");
+        var ignored = Add(Kind, "ignored", "webhooks: [{name: b, failurePolicy: Ignore}]");
+        var repaired = Add(Kind, "repaired", "webhooks: [{name: c}]");
+        _webhooks.AddRange(new(ignored.Key, "2", "b", "timeout", default), new(repaired.Key, "1", "c", "x", default));
+        AssertProblems(
+            "gone is failing: Webhook a calls the Service ns/s, which does not exist. Matching writes are rejected.",
+            "ignored is being skipped: Webhook b failed its last call: timeout. "
+                + "Matching writes are admitted without it.");
+        Assert.Empty(Cluster.Filter(permission => permission.Namespace is not null).Problems);
+    }
+
+    [Fact]
+    public void Webhook_failures_date_from_the_first_one_and_end_with_a_success_or_after_ten_minutes()
+    {
+        var time = new FakeTimeProvider();
+        var (failures, start) = (new WebhookFailures(time), time.GetUtcNow());
+        var (one, other) = (new WebhookId(default, "1", "one"), new WebhookId(default, "1", "other"));
+        failures.Record(one, "first");
+        time.Advance(TimeSpan.FromMinutes(9));
+        failures.Record(one, "second");
+        failures.Record(other, "third");
+        failures.Clear(other);
+        time.Advance(TimeSpan.FromMinutes(9));
+        Assert.Equal([("second", start)], failures.Recent().Select(failure => (failure.Cause, failure.Since)));
+        time.Advance(TimeSpan.FromMinutes(2));
+        Assert.Empty(failures.Recent());
+    }
+
+    [Theory]
+    [InlineData("state: Running, errors: 3, lastError: old", null)]
+    [InlineData("state: Starting", null)]
+    [InlineData("state: Starting, failingSince: '2026-01-01T00:00:00Z'", "is crash-looping")]
+    [InlineData("state: Waiting", "is crash-looping")]
+    [InlineData("state: Failed", "cannot start")]
+    [InlineData("state: Running, setAside: ['Website ns/a: boom']", "has set an object aside")]
+    public void A_plugin_is_a_problem_while_it_fails(string state, string? symptom) =>
+        Assert.Equal(symptom, PluginProblems.Of(default, "p", TestPipeline.Parse(state))?.What);
+
+    [Fact]
+    public void A_custom_object_dates_from_its_condition_and_needs_no_message()
+    {
+        var item = Add("ConfigMap", "ns/c", "status: {conditions: [{type: Ready, status: 'False', reason: NoQuota, "
+            + "lastTransitionTime: '2026-02-02T00:00:00Z'}]}");
+        AssertProblems("c is not ready: NoQuota");
+        Assert.Equal((item.Key, 2), (Cluster.Problems[0].About, Cluster.Problems[0].Since.Month));
+    }
+
+    [Fact]
+    public void Production_comes_first_and_pods_that_fit_an_empty_node_only_wait()
+    {
+        Add("Queue", "top", "spec: {tier: production}");
+        Add("Queue", "shop", "spec: {parent: top}");
+        Add("Namespace", "shop", "spec: {}", "labels: {controlplane.dev/queue: shop}");
+        Add("Node", "n", "status: {allocatable: {cpu: '4'}, conditions: [{type: Ready, status: 'True'}]}");
+        Add("Service", "dev/down", "spec: {selector: {app: none}}");
+        Add("Job", "shop/report", "status: {conditions: [{type: Failed, status: 'True'}]}");
+        foreach (var cpu in (int[])[2, 8])
+        {
+            Add("Pod", $"dev/cpu-{cpu}", $"spec: {{containers: [{{resources: {{requests: {{cpu: '{cpu}'}}}}}}]}}, "
+                + "status: {conditions: [{type: PodScheduled, status: 'False', message: 1 Insufficient cpu.}]}");
+        }
+
+        Assert.Equal(
+            [("report", false), ("down", false), ("cpu-2", true), ("cpu-8", false)],
+            Cluster.Problems.Select(problem => (problem.About.Name, problem.WaitsForCapacity)));
+    }
+
+    [Fact]
+    public void After_an_automatic_rollback_the_broken_revision_is_not_offered()
+    {
+        const string Revision = "deployment.kubernetes.io/revision";
+        var web = Add("Deployment", "ns/web", "spec: {}",
+            $"annotations: {{{Revision}: '3', controlplane.dev/rollback-on-failure: 'true'}}");
+        var owner = $"ownerReferences: [{{uid: {web.Uid}, controller: true}}]";
+        Add("ReplicaSet", "ns/broken", "spec: {template: {}}", $"{owner}, annotations: {{{Revision}: '2'}}");
+        Assert.Null(Undo());
+        Add("ReplicaSet", "ns/good", "spec: {template: {}}",
+            $"{owner}, annotations: {{{Revision}: '1', controlplane.dev/rollout-completed: 'true'}}");
+        Assert.Equal("kubectl -n ns rollout undo deployment web --to-revision=1", Undo());
+
+        string? Undo() => ObjectActions.Of(web, Cluster, default).FirstOrDefault(one => one.Name == "undo")?.Command;
+    }
+
+    private void AssertProblems(params string[] expected) => Assert.Equal(
+        expected, Cluster.Problems.Select(problem => $"{problem.About.Name} {problem.What}: {problem.Reason}"));
+
+    // A kind that the dashboard does not watch stands for a custom kind.
+    private ResourceObject Add(string kind, string path, string members, string metadata = "labels: {}")
+    {
+        var resource = KindTable.Served.All.First(one => one.Kind.Kind == kind);
+        var (space, name) = path.Split('/') is [var first, var second] ? (first, second) : (null, path);
+        var document = TestPipeline.Parse($"{members}, metadata: {{{metadata}, name: '{name}', "
+            + $"uid: uid-{_items.Count}, creationTimestamp: '{Created}'}}");
+        if (space is not null) document.Metadata()["namespace"] = JsonValue.Create(space);
+        var item = new ResourceObject(
+            resource, space, name, $"uid-{_items.Count}", 2, Encoding.UTF8.GetBytes(document.ToJsonString()));
+        _items.Add(WatchedKind.Among(KindTable.Served).FirstOrDefault(one => one.Resource == resource)?.Read(item)
+            ?? new(item, CustomView.Of(item)));
+        return item;
+    }
+}
