@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Reflection;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Plugins;
 using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers;
@@ -12,51 +13,75 @@ namespace ControlPlane.Controllers;
 /// </summary>
 public sealed class ReconcilerSet
 {
-    private readonly ImmutableArray<ControllerFactory> _reconcilers;
+    private readonly ImmutableArray<Entry> _entries;
 
-    private ReconcilerSet(ImmutableArray<ControllerFactory> reconcilers, ImmutableArray<ResourceDescriptor> kinds)
-    {
-        _reconcilers = reconcilers;
-        Kinds = kinds;
-    }
-
-    private delegate IController ControllerFactory(ControllerContext context, int workers);
+    private ReconcilerSet(ImmutableArray<Entry> entries) => _entries = entries;
 
     /// <summary>The kinds that the reconcilers handle.</summary>
-    public ImmutableArray<ResourceDescriptor> Kinds { get; }
+    public ImmutableArray<ResourceDescriptor> Kinds => [.. _entries.Select(entry => entry.Kind)];
+
+    /// <summary>The interest of each reconciler.</summary>
+    public ImmutableArray<Interest> Interests => [.. _entries.Select(entry => entry.Interest)];
 
     /// <summary>Discovers the reconcilers in an assembly.</summary>
-    /// <param name="wrapper">
-    /// An optional open generic type, parameterized by kind and reconciler, that runs in place of each reconciler.
-    /// </param>
-    public static ReconcilerSet Of(Assembly assembly, Type? wrapper = null)
-    {
-        var found =
-            (from type in assembly.GetTypes()
-             where type.GetConstructor(Type.EmptyTypes) is not null && !type.IsAbstract
-             from contract in type.GetInterfaces()
-             where contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IReconciler<>)
-             orderby type.FullName
-             let kind = contract.GenericTypeArguments[0]
-             select (Kind: kind, Reconciler: wrapper?.MakeGenericType(kind, type) ?? type)).ToList();
-        return new(
-            [.. found.Select(
-                pair => Generic(nameof(Run), pair.Kind, pair.Reconciler).CreateDelegate<ControllerFactory>())],
-            [.. found.Select(pair => (ResourceDescriptor)Generic(nameof(KindOf), pair.Kind).Invoke(null, null)!)]);
-    }
+    public static ReconcilerSet Of(Assembly assembly) => new(
+    [
+        .. from type in assembly.GetTypes()
+           where type.GetConstructor(Type.EmptyTypes) is not null && !type.IsAbstract
+           from contract in type.GetInterfaces()
+           where contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IReconciler<>)
+           orderby type.FullName
+           let entry = typeof(Entry<,>).MakeGenericType(contract.GenericTypeArguments[0], type)
+           select (Entry)Activator.CreateInstance(entry)!,
+    ]);
 
-    /// <summary>Returns one controller factory per reconciler, to be called once per term.</summary>
+    /// <summary>Returns one factory of a built-in controller per reconciler, to be called once per term.</summary>
     /// <param name="workers">The number of concurrent reconciles per controller.</param>
     public ImmutableArray<Func<ControllerContext, IController>> With(int workers) =>
-        [.. _reconcilers.Select(make => (Func<ControllerContext, IController>)(context => make(context, workers)))];
+        [.. _entries.Select(entry => (Func<ControllerContext, IController>)(context => entry.Run(context, workers)))];
 
-    private static MethodInfo Generic(string method, params Type[] types) => typeof(ReconcilerSet)
-        .GetMethod(method, BindingFlags.NonPublic | BindingFlags.Static)!.MakeGenericMethod(types);
+    /// <summary>Returns one factory of a plug-in's controller per reconciler.</summary>
+    /// <param name="workers">The number of concurrent reconciles per controller.</param>
+    public ImmutableArray<Func<ControllerContext, IController>> With(int workers, PluginContext plugin) =>
+    [
+        .. from entry in _entries
+           // Two reconcilers of one kind have the same name by default, but must not share a finalizer or results.
+           let isFirst = entry == _entries.First(other => other.Kind == entry.Kind && other.Name == entry.Name)
+           let name = isFirst ? entry.Name : entry.Type.FullName!
+           select (Func<ControllerContext, IController>)(context => entry.Run(context, workers, plugin, name)),
+    ];
 
-    private static ReconcilerController<T, TReconciler> Run<T, TReconciler>(ControllerContext context, int workers)
+    private abstract class Entry
+    {
+        public abstract Type Type { get; }
+
+        public abstract string Name { get; }
+
+        public abstract ResourceDescriptor Kind { get; }
+
+        public abstract Interest Interest { get; }
+
+        public abstract IController Run(ControllerContext context, int workers);
+
+        public abstract IController Run(ControllerContext context, int workers, PluginContext plugin, string name);
+    }
+
+    private sealed class Entry<T, TReconciler> : Entry
         where T : class, IResource<T>
-        where TReconciler : IReconciler<T>, new() =>
-        new(context, new(), workers);
+        where TReconciler : IReconciler<T>, new()
+    {
+        public override Type Type => typeof(TReconciler);
 
-    private static ResourceDescriptor KindOf<T>() where T : class, IResource<T> => T.Resource;
+        public override string Name => TReconciler.Name;
+
+        public override ResourceDescriptor Kind => T.Resource;
+
+        public override Interest Interest => TReconciler.Interest;
+
+        public override IController Run(ControllerContext context, int workers) =>
+            new ReconcilerController<T, TReconciler>(context, new(), workers);
+
+        public override IController Run(ControllerContext context, int workers, PluginContext plugin, string name) =>
+            new PluginController<T, TReconciler>(context, plugin, name, new(), workers);
+    }
 }

@@ -11,6 +11,9 @@ internal static class HotReload
 {
     private static CancellationTokenSource _next = new();
 
+    /// <summary>The number of hot reloads so far.</summary>
+    public static int Count { get; private set; }
+
     /// <summary>A token that is canceled on the next hot reload.</summary>
     public static CancellationToken Next => Volatile.Read(ref _next).Token;
 
@@ -19,6 +22,7 @@ internal static class HotReload
     public static void UpdateApplication(Type[]? types)
     {
         RecordCode.Changed();
+        Count++;
         Interlocked.Exchange(ref _next, new()).Cancel();
     }
 }

@@ -1,5 +1,7 @@
 using System.Text.Json;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Plugins;
 using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
 
@@ -22,15 +24,20 @@ internal sealed class PluginStateReporter(ILogger logger) : ILogger
         set => _informers = value;
     }
 
+    public long Errors => Interlocked.Read(ref _errors);
+
+    public string LastError => Volatile.Read(ref _lastError);
+
     public async Task RunAsync(
-        IReadOnlyCollection<ResourceDescriptor> kinds, TextWriter output, CancellationToken cancellationToken)
+        IReadOnlyCollection<ResourceDescriptor> kinds, FaultIsolator faults, TextWriter output,
+        CancellationToken cancellationToken)
     {
         var lastReported = "";
         while (!cancellationToken.IsCancellationRequested)
         {
             var objects = kinds.Sum(kind => _informers?.Find(kind.Kind)?.Cache.Count ?? 0);
             var text = JsonSerializer.Serialize(
-                new { objects, errors = Interlocked.Read(ref _errors), lastError = Volatile.Read(ref _lastError) });
+                new { objects, errors = Errors, lastError = LastError, setAside = faults.SetAside });
             if (text != lastReported) output.WriteLine(PluginProtocol.StateMark + text);
             lastReported = text;
             await Task.Delay(Period, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
@@ -42,7 +49,8 @@ internal sealed class PluginStateReporter(ILogger logger) : ILogger
     public void Log<TState>(
         LogLevel level, EventId id, TState state, Exception? exception, Func<TState, Exception?, string> format)
     {
-        if (level >= LogLevel.Warning)
+        // An informer logs every interruption as information, but a forbidden or deleted kind does not heal by itself.
+        if (level >= LogLevel.Warning || exception is ApiException { Status.Code: 403 or 404 })
         {
             Interlocked.Increment(ref _errors);
             Volatile.Write(ref _lastError, exception?.Message ?? format(state, exception));

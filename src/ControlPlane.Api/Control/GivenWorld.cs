@@ -35,7 +35,7 @@ public sealed class GivenWorld : World, IKnownObjects
     /// <summary>Returns a copy of this world at another time.</summary>
     public GivenWorld At(DateTimeOffset now) => new(_objects, _revision, now, _callResults);
 
-    /// <summary>Returns a copy of this world with a stubbed result for a <see cref="Plan.Call"/>.</summary>
+    /// <summary>Returns a copy of this world with a stubbed result for a <c>Plan.Call</c>.</summary>
     public GivenWorld WithCallResult(string key, string input, string result) =>
         new(_objects, _revision, Now, _callResults.SetItem((key, input), result));
 

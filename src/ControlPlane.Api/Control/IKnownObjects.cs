@@ -5,6 +5,9 @@ namespace ControlPlane.Api.Control;
 /// <summary>The cached objects against which <see cref="Plan.Settle"/> computes its writes.</summary>
 public interface IKnownObjects
 {
+    /// <summary>The field manager that applies children, or null to write them with creates and patches.</summary>
+    string? FieldManager => null;
+
     /// <summary>
     /// Returns whether the reconciler's interest declares the kind with <c>Owns</c>. Only such kinds are available.
     /// </summary>

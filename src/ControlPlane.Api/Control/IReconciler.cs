@@ -5,7 +5,7 @@ namespace ControlPlane.Api.Control;
 /// <summary>
 /// A level-triggered controller, written as a pure function from cluster state to a <see cref="Plan"/>. The runtime
 /// executes the plan with <c>resourceVersion</c> preconditions, retries with backoff, and reconciles again after every
-/// change. There is no separate method for deletion: check the object's <c>deletionTimestamp</c>.
+/// change. To clean up on deletion, a plug-in also implements <see cref="IFinalizer{T}"/>.
 /// </summary>
 public interface IReconciler<T> where T : class, IResource<T>
 {

@@ -17,10 +17,12 @@ namespace ControlPlane.Api.Control;
 internal static class OwnedChildren
 {
     /// <summary>
-    /// Records the names, but not the values, of the fields that the owner last applied. A field that the owner stops
-    /// setting is removed, and fields set by other writers are preserved.
+    /// Records the names, but not the values, of the fields that the owner last applied. With it, the cached child
+    /// shows whether a write is needed, so that an unchanged child costs no request.
     /// </summary>
     public const string FieldsAnnotation = "controlplane.dev/owned-fields";
+
+    private const string BeforeFirstApply = "before-first-apply";
 
     /// <param name="owns">All <c>Own</c> steps of one plan.</param>
     /// <param name="plan">Receives the writes.</param>
@@ -74,7 +76,12 @@ internal static class OwnedChildren
                 $"two objects of kind {kind} are named \"{key.Name}\": give each a distinct metadata.name");
         }
 
-        if (known.Find(key) is not { } existing) return new PlanStep.Create(child.Resource, desired);
+        var manager = known.FieldManager;
+        if (known.Find(key) is not { } existing)
+        {
+            return new PlanStep.Create(child.Resource, desired) { IsApply = manager is not null };
+        }
+
         var current = existing.ToDocument();
         if (current.Items("metadata", "ownerReferences").All(one => one.Text("uid") != owner.Reference.Uid))
         {
@@ -89,11 +96,26 @@ internal static class OwnedChildren
         var merged = ThreeWayMerge.Merge(last, desired, current, child.Resource);
         var patch = ThreeWayMerge.Difference(current, merged);
         var version = existing.ResourceVersion.ToString(CultureInfo.InvariantCulture);
-        return patch.Count == 0 || AreStoredAlike(current, merged, child.Resource) ? null
-            : new PlanStep.Patch(key, null, PatchKind.Merge, patch, version)
+        var isCurrent = patch.Count == 0 || AreStoredAlike(current, merged, child.Resource);
+        var superseded = manager is null ? null : SupersededManagers(current, manager);
+        return isCurrent && superseded is null ? null
+            : new PlanStep.Patch(key, null, PatchKind.Merge, isCurrent ? [] : patch, version)
             {
-                ReplacedUid = RunsToCompletion(child.Resource) ? existing.Uid : null,
+                ReplacedUid = !isCurrent && RunsToCompletion(child.Resource) ? existing.Uid : null,
+                Configuration = manager is null ? null : desired,
+                SupersededManagers = superseded,
             };
+    }
+
+    // A child that was written by creates and patches has update entries, which would keep alive every field that the
+    // owner stops applying. Returns null if the child has been migrated.
+    private static string[]? SupersededManagers(JsonObject child, string manager)
+    {
+        string[] superseded = [manager, BeforeFirstApply];
+        var entries = child.Items("metadata", "managedFields")
+            .Where(entry => entry.Text("subresource").Length == 0 && superseded.Contains(entry.Text("manager")))
+            .ToList();
+        return entries is [var only] && only.Text("operation") == "Apply" ? null : superseded;
     }
 
     // The server drops empty values and fills in defaults. A child that differs only in these needs no write.

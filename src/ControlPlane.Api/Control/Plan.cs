@@ -15,6 +15,7 @@ public sealed class Plan
 {
     private readonly List<PlanStep> _steps = [];
     private readonly List<PlanFailure> _failures = [];
+    private bool _hasViewedStatus;
 
     public IReadOnlyList<PlanStep> Steps => _steps;
 
@@ -45,7 +46,7 @@ public sealed class Plan
         Add(new PlanStep.Create(resource, document, announcement, owner.Metadata.ResourceVersion));
 
     /// <summary>
-    /// Declares an owner's children. Missing children are created and drifted ones are patched. Children that an
+    /// Declares an owner's children. Missing and drifted children are written by server-side apply. Children that an
     /// earlier plan declared and this one omits are deleted. Multiple calls in one plan are combined. The interest must
     /// declare each child kind with <c>Owns</c>.
     /// </summary>
@@ -66,30 +67,43 @@ public sealed class Plan
     }
 
     /// <summary>
-    /// Calls an external system, such as DNS, a cloud API or a database. The runtime makes the call once per input and
-    /// then reconciles the object again, with the result available from <see cref="World.CallResult"/>. It is safe to
-    /// add the same call on every reconcile.
+    /// Calls an external system, such as DNS, a cloud API or a database. The runtime makes the call, stores its result
+    /// with the object and reconciles the object again, with the result available from <see cref="World.CallResult"/>.
+    /// It is safe to add the same call on every reconcile: it runs again only if its input changes.
     /// </summary>
     /// <param name="key">Identifies the call among this object's calls.</param>
     /// <param name="input">Everything that the result depends on. Include the date to repeat the call daily.</param>
     /// <param name="ask">
-    /// The call, which is canceled after one minute. If it throws, the object is retried with backoff. It may run again
-    /// after a restart.
+    /// The call, which is canceled after one minute. If it throws, the object is retried with backoff. It is repeated
+    /// if the process stops before the result is stored.
     /// </param>
     public Plan Call(string key, string input, Func<CancellationToken, Task<string>> ask) =>
         Add(new PlanStep.Call(key, input, ask));
+
+    /// <summary>Calls an external system with an idempotency key, by which it can recognize a repeat.</summary>
+    /// <param name="key">Identifies the call among this object's calls.</param>
+    /// <param name="input">Everything that the result depends on.</param>
+    /// <param name="call">
+    /// The call. Its first argument is a UUID that depends only on the object's UID, the key and the input.
+    /// </param>
+    public Plan Call(string key, string input, Func<string, CancellationToken, Task<string>> call) =>
+        Add(new PlanStep.Call(key, input, canceled => call(Guid.Empty.ToString(), canceled)) { AskWithKey = call });
 
     /// <summary>Returns the plan with each <see cref="Own"/> step expanded into creates, patches and deletes.</summary>
     /// <param name="known">The existing objects.</param>
     public Plan Settle(IKnownObjects known)
     {
         var owns = _steps.OfType<PlanStep.Own>().ToList();
-        if (owns.Count == 0) return this;
+        if (owns.Count == 0 && !_hasViewedStatus) return this;
         var settled = new Plan { ReconcileAfter = ReconcileAfter };
         settled._failures.AddRange(_failures);
         foreach (var step in _steps)
         {
-            if (step is not PlanStep.Own) settled._steps.Add(step);
+            if (step is PlanStep.Patch { ViewedStatus: not null } patch)
+            {
+                settled._steps.Add(UndeclaredFields.Keep(patch, known));
+            }
+            else if (step is not PlanStep.Own) settled._steps.Add(step);
             else if (ReferenceEquals(step, owns[0])) OwnedChildren.AddWrites(owns, known, settled);
         }
 
@@ -155,7 +169,16 @@ public sealed class Plan
         }
 
         if (changed.Count > 0) body["metadata"] = new JsonObject { ["annotations"] = changed };
-        return body.Count == 0 ? this : Patch(current, body, "status");
+        if (body.Count == 0) return this;
+        // Only a plug-in's record can model list items in part.
+        if (typeof(T).Assembly == typeof(Plan).Assembly || current.Metadata.ResourceVersion is not { } version)
+        {
+            return Patch(current, body, "status");
+        }
+
+        _hasViewedStatus = true;
+        return Add(
+            new PlanStep.Patch(KeyOf(current), "status", PatchKind.Merge, body, version) { ViewedStatus = before });
     }
 
     /// <summary>Records a Kubernetes Event for an object. Repeating an event increments its count.</summary>
@@ -239,7 +262,11 @@ public abstract record PlanStep
     /// </param>
     public sealed record Create(
         ResourceDescriptor Resource, JsonObject Document, Event? Announcement = null, string? OwnerVersion = null)
-        : PlanStep;
+        : PlanStep
+    {
+        /// <summary>Whether to create the object by server-side apply.</summary>
+        public bool IsApply { get; init; }
+    }
 
     /// <summary>Deletes an object.</summary>
     /// <param name="ResourceVersion">An optional precondition in addition to the UID.</param>
@@ -257,12 +284,27 @@ public abstract record PlanStep
         /// reconcile recreates it. If null, the rejection is an error.
         /// </summary>
         public string? ReplacedUid { get; init; }
+
+        /// <summary>
+        /// The configuration to write by server-side apply, or null. <see cref="Body"/> is then the equivalent patch.
+        /// </summary>
+        public JsonObject? Configuration { get; init; }
+
+        /// <summary>The managers whose update entries in <c>managedFields</c> the apply replaces, or null.</summary>
+        public IReadOnlyList<string>? SupersededManagers { get; init; }
+
+        /// <summary>The status as the plug-in's record saw it, if the patch was computed from that.</summary>
+        internal JsonObject? ViewedStatus { get; init; }
     }
 
     /// <summary>Calls an external system.</summary>
     /// <param name="Key">Identifies the call among the object's calls.</param>
     /// <param name="Input">Everything that the result depends on.</param>
-    public sealed record Call(string Key, string Input, Func<CancellationToken, Task<string>> Ask) : PlanStep;
+    public sealed record Call(string Key, string Input, Func<CancellationToken, Task<string>> Ask) : PlanStep
+    {
+        /// <summary>The call that takes an idempotency key, or null. <see cref="Ask"/> passes the nil UUID.</summary>
+        public Func<string, CancellationToken, Task<string>>? AskWithKey { get; init; }
+    }
 
     /// <summary>Declares an owner's children.</summary>
     /// <param name="Owner">The children's controller.</param>

@@ -43,7 +43,7 @@ public abstract class World
     public abstract IEnumerable<Pod> PodsOnNode(string nodeName);
 
     /// <summary>
-    /// Returns the result of a <see cref="Plan.Call"/> made for this object, or null if the call has not completed or
+    /// Returns the result of a <c>Plan.Call</c> made for this object, or null if the call has not completed or
     /// was made with a different input.
     /// </summary>
     public virtual string? CallResult(string key, string input) => null;

@@ -17,6 +17,12 @@ internal static class RecordDefinition
     {
         var names = NamesOf(kind);
         var groupVersion = names.ApiVersion.Split('/');
+        if (names.IsExternal && groupVersion.Length <= 2 && ResourceFacts.Find(
+            groupVersion.Length == 2 ? groupVersion[0] : "", groupVersion[^1], names.Plural) is { } builtIn)
+        {
+            return builtIn;
+        }
+
         if (groupVersion.Length != 2 || !groupVersion[0].Contains('.'))
         {
             throw new ArgumentException(

@@ -23,6 +23,12 @@ public sealed class ResourceAttribute(string apiVersion, string plural) : Attrib
     /// <summary>Whether the kind is cluster-scoped instead of namespaced.</summary>
     public bool IsClusterScoped { get; init; }
 
+    /// <summary>
+    /// Whether someone else defines the kind: another operator's CRD, or a built-in kind. The plug-in installs no
+    /// definition and waits until the kind is served. The record needs only the fields that the plug-in uses.
+    /// </summary>
+    public bool IsExternal { get; init; }
+
     /// <summary>The deprecated name of <c>IsClusterScoped</c>.</summary>
     [Obsolete("Use IsClusterScoped.")]
     public bool IsClusterWide { get => IsClusterScoped; init => IsClusterScoped = value; }

@@ -34,6 +34,10 @@ public static class ResourceFacts
         return resource!;
     }
 
+    /// <summary>Returns the descriptor of a built-in resource, or null if there is none.</summary>
+    internal static ResourceDescriptor? Find(string group, string version, string plural) =>
+        Known.GetValueOrDefault((group, version, plural));
+
     // The file has one row per resource, followed by one per subresource.
     private static List<ResourceDescriptor> Read()
     {

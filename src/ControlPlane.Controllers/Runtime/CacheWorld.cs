@@ -24,9 +24,10 @@ internal sealed class CacheWorld : World, IKnownObjects
 
     public override DateTimeOffset Now { get; }
 
-    /// <summary>The results of the reconciled object's external calls, by call key.</summary>
-    public ImmutableDictionary<string, (string Input, string Text)> Results { get; init; } =
-        ImmutableDictionary<string, (string, string)>.Empty;
+    /// <summary>Returns the result of the reconciled object's call with a key and an input. Null if none.</summary>
+    public Func<string, string, string?>? Results { get; set; }
+
+    public string? FieldManager { get; set; }
 
     /// <summary>The kinds of the objects that the reconciler owns.</summary>
     public ImmutableArray<ResourceDescriptor> OwnedKinds { get; init; } = [];
@@ -65,8 +66,7 @@ internal sealed class CacheWorld : World, IKnownObjects
     public IEnumerable<ResourceObject> ControlledBy(OwnerReference controller) =>
         OwnedKinds.SelectMany(resource => CacheOf(resource).OwnedBy(controller.Uid));
 
-    public override string? CallResult(string key, string input) =>
-        Results.TryGetValue(key, out var response) && response.Input == input ? response.Text : null;
+    public override string? CallResult(string key, string input) => Results?.Invoke(key, input);
 
     // An object that cannot be deserialized must not fail every reconciler that lists its kind. Get and OwnedBy still
     // throw, because reconcilers use them to conclude that an object is absent.

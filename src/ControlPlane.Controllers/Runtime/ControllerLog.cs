@@ -10,6 +10,16 @@ internal static partial class ControllerLog
     public static partial void RejectedUntil(
         this ILogger logger, string controller, object subject, double seconds, string? reason);
 
+    [LoggerMessage(LogLevel.Warning, "{Controller}: {Subject} was rejected, retrying in {Seconds:0.###} s: {Reason}")]
+    public static partial void PluginWriteRejected(
+        this ILogger logger, string controller, object subject, double seconds, string? reason);
+
+    [LoggerMessage(LogLevel.Warning, "{Controller}: {Subject}: {Problem}")]
+    public static partial void ObjectProblem(this ILogger logger, string controller, object subject, string problem);
+
+    [LoggerMessage(LogLevel.Warning, "cannot write {Path}, so an object that crashes the plug-in is not set aside")]
+    public static partial void JournalFailed(this ILogger logger, Exception error, string path);
+
     [LoggerMessage(LogLevel.Information, "{Controller}: {Subject} was rejected, will retry: {Reason}")]
     public static partial void Rejected(this ILogger logger, string controller, object subject, string? reason);
 

@@ -19,6 +19,21 @@ internal static class FailureEvents
             $"{controller} failed to reconcile this object: {error.Message}"));
     }
 
+    /// <summary>Logs a problem of an object as a warning, and records it as an event.</summary>
+    public static void ReportProblem(
+        this ControllerContext context, string controller, ResourceObject item, string reason, string problem)
+    {
+        context.Logger.ObjectProblem(controller, item.Key, problem);
+        context.Events.RecordWarning(controller, item, reason, problem);
+    }
+
+    public static void RecordWarning(
+        this EventRecorder events, string controller, ResourceObject item, string reason, string message)
+    {
+        if (item.Resource.Kind.Kind == "Event") return;
+        events.Record(controller, new(item.Key, item.Uid, null, "Warning", reason, message));
+    }
+
     /// <summary>Logs each object that failed during planning and records an event on it.</summary>
     /// <param name="subject">The subject of the plan.</param>
     public static void ReportFailures(this ControllerContext context, string controller, object subject, Plan plan)

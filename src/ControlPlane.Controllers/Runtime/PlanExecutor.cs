@@ -26,6 +26,10 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     private const int BatchSizeMax = 64;
 
     private readonly WriteQuery _query = new(FieldManager: component);
+    private readonly ChildApplier _applier = new(client, component);
+
+    /// <summary>The custom kinds without a status subresource, whose status is written with the object.</summary>
+    public IReadOnlySet<GroupVersionKind>? InlineStatusKinds { get; set; }
 
     /// <summary>Executes a plan for a single object. Stops at the first step that fails.</summary>
     public async Task<PlanOutcome> ExecuteAsync(Plan plan, CancellationToken cancellationToken)
@@ -127,8 +131,13 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                 case PlanStep.Create create:
                     await CreateAsync(create, attempt, cancellationToken);
                     break;
+                case PlanStep.Patch { Configuration: not null, ResourceVersion: { } version } child:
+                    attempt.RecordWrite(
+                        await _applier.UpdateAsync(child, attempt.VersionAfter(child.Key, version), cancellationToken),
+                        version);
+                    break;
                 case PlanStep.Patch patch:
-                    attempt.RecordWrite(await client.PatchAsync(patch.Key, patch.Subresource, patch.Kind,
+                    attempt.RecordWrite(await client.PatchAsync(patch.Key, SubresourceOf(patch), patch.Kind,
                         Encode(WithPrecondition(patch, attempt)), _query, cancellationToken), patch.ResourceVersion);
                     break;
                 case PlanStep.Delete delete:
@@ -165,8 +174,10 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         var (@namespace, name) = NameOf(create);
         try
         {
-            attempt.RecordWrite(await client.CreateAsync(
-                create.Resource, @namespace, Encode(create.Document), QueryOf(create), cancellationToken));
+            attempt.RecordWrite(await (create.IsApply
+                ? _applier.CreateAsync(new(create.Resource, @namespace, name), create.Document, cancellationToken)
+                : client.CreateAsync(
+                    create.Resource, @namespace, Encode(create.Document), QueryOf(create), cancellationToken)));
             if (create.Announcement is { } announcement) events.Record(component, announcement);
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
@@ -178,6 +189,11 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             attempt.RecordWrite(found);
         }
     }
+
+    private string? SubresourceOf(PlanStep.Patch patch) =>
+        InlineStatusKinds?.Contains(patch.Key.Resource.Kind) == true && patch.Subresource == "status"
+            ? null
+            : patch.Subresource;
 
     private WriteQuery QueryOf(PlanStep.Create create) =>
         long.TryParse(create.OwnerVersion, NumberStyles.None, CultureInfo.InvariantCulture, out var version)

@@ -11,7 +11,7 @@ namespace ControlPlane.Controllers.Runtime;
 /// Runs one reconciler: enqueues objects when they change, calls it with a snapshot of the caches, executes its plan
 /// and requeues.
 /// </summary>
-internal sealed class ReconcilerController<T, TReconciler> : KeyedController<ObjectName>
+internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName>
     where T : class, IResource<T>
     where TReconciler : IReconciler<T>
 {
@@ -28,8 +28,6 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     private readonly ImmutableArray<Informer> _triggers;
     private readonly ImmutableArray<Informer> _current;
     private readonly ImmutableArray<ResourceDescriptor> _owned;
-    private readonly PlanExecutor _executor;
-    private readonly CallResults _callResults;
     private readonly ConcurrentDictionary<ObjectName, OwnWrites> _ownWrites = [];
     private readonly ConcurrentDictionary<ObjectName, HeldCreates> _heldCreates = [];
 
@@ -37,8 +35,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         : base(context, TReconciler.Name, workers)
     {
         _reconciler = reconciler;
-        _executor = new(context.Client, context.Events, Name);
-        _callResults = new(context.Time);
+        Executor = new(context.Client, context.Events, Name);
         var interest = TReconciler.Interest;
         _primary = context.Informers.For(interest.Primary);
         _informers = [_primary, .. interest.Sources.Select(source => context.Informers.For(source.Resource))
@@ -55,6 +52,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         foreach (var source in interest.Sources) Subscribe(source);
     }
 
+    protected PlanExecutor Executor { get; }
+
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_informers.Select(informer => informer.WhenSynced(cancellationToken)));
 
@@ -63,7 +62,6 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         if (AwaitsOwnWrites(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
 
         var world = await SnapshotAsync(key, cancellationToken);
-        var now = world.Now;
         if (world.Get<T>(key.Namespace, key.Name) is not { } resource)
         {
             Forget(key);
@@ -71,17 +69,15 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         }
 
         var plan = _reconciler.Reconcile(resource, world).Settle(world);
-        var outcome = await _executor.ExecuteAsync(plan, cancellationToken);
+        return ResultOf(key, plan, await Executor.ExecuteAsync(plan, cancellationToken), world);
+    }
+
+    /// <summary>Records the outcome of a plan, and decides when to reconcile the object again.</summary>
+    protected SyncResult ResultOf(ObjectName key, Plan plan, PlanOutcome outcome, CacheWorld world)
+    {
+        var now = world.Now;
         TrackWrites(key, outcome.Writes, now);
         Context.ReportFailures(Name, key, plan);
-
-        // Run external calls last, so that a slow one does not delay the rest of the plan.
-        var calls = plan.Steps.OfType<PlanStep.Call>();
-        if (outcome is PlanOutcome.Succeeded && await _callResults.InvokeAsync(key, calls, cancellationToken))
-        {
-            Queue.Add(key);
-        }
-
         return outcome switch
         {
             PlanOutcome.Succeeded when plan.Failures.Count > 0 => SyncResult.Failed(),
@@ -95,6 +91,18 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     }
 
     protected override ResourceObject? ObjectOf(ObjectName key) => _primary.Cache.Get(key.Namespace, key.Name);
+
+    protected virtual void ReportRejection(ObjectName key, PlanOutcome.Rejected rejected, TimeSpan delay) =>
+        Context.Logger.RejectedUntil(Name, rejected.Subject, delay.TotalSeconds, rejected.Status.Message);
+
+    /// <summary>Delays the object's next reconcile until the cache has a later state of the object itself.</summary>
+    protected void AwaitInCache(ObjectName key, ResourceObject item)
+    {
+        var writes = new Dictionary<GroupVersionKind, long>(_ownWrites.GetValueOrDefault(key)?.Revisions
+            ?? ImmutableDictionary<GroupVersionKind, long>.Empty);
+        writes[T.Resource.Kind] = Math.Max(item.ResourceVersion, writes.GetValueOrDefault(T.Resource.Kind));
+        TrackWrites(key, writes, Context.Time.GetUtcNow());
+    }
 
     private void Subscribe(Interest.Source source)
     {
@@ -179,23 +187,19 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     // An object's status summarizes its children. A new leader's cache may have the status but not yet those children,
     // and would count the same success twice. So wait for the child caches to catch up.
-    private async Task<CacheWorld> SnapshotAsync(ObjectName key, CancellationToken cancellationToken)
+    protected async Task<CacheWorld> SnapshotAsync(ObjectName key, CancellationToken cancellationToken)
     {
         while (true)
         {
             var now = Context.Time.GetUtcNow();
-            var world = new CacheWorld(_informers, now, CreateRejection(key, now))
-            {
-                OwnedKinds = _owned,
-                Results = _callResults.Of(key),
-            };
+            var world = new CacheWorld(_informers, now, CreateRejection(key, now)) { OwnedKinds = _owned };
             var revision = world.VersionOf(T.Resource, key);
             var behind = _current.FirstOrDefault(informer => world.RevisionOf(informer.Resource) < revision);
             if (behind is null || !await behind.CatchUpAsync(revision, cancellationToken)) return world;
         }
     }
 
-    private TimeSpan? AwaitsOwnWrites(ObjectName key)
+    protected TimeSpan? AwaitsOwnWrites(ObjectName key)
     {
         if (!_ownWrites.TryGetValue(key, out var writes)) return null;
         foreach (var informer in _triggers)
@@ -233,7 +237,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     private void OnRejected(ObjectName key, PlanOutcome.Rejected rejected, TimeSpan delay, bool couldCreate)
     {
-        Context.Logger.RejectedUntil(Name, rejected.Subject, delay.TotalSeconds, rejected.Status.Message);
+        ReportRejection(key, rejected, delay);
         if (!rejected.IsCreate) return;
         _heldCreates[key] = new(Context.Time.GetUtcNow() + delay, rejected.Status.Message);
         // Requeue immediately so that the rest of the plan runs without creates. Do so only once: a reconciler that
@@ -241,11 +245,10 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         if (couldCreate) Queue.Add(key);
     }
 
-    private void Forget(ObjectName key)
+    protected void Forget(ObjectName key)
     {
         _ownWrites.TryRemove(key, out _);
         _heldCreates.TryRemove(key, out _);
-        _callResults.Forget(key);
     }
 
     private sealed record HeldCreates(DateTimeOffset Until, string Rejection);

@@ -6,7 +6,8 @@ namespace ControlPlane.Tests.Architecture;
 public sealed partial class TypeNameTests
 {
     // The same thing, written twice on purpose: one project must not know the other.
-    private static readonly string[] DoubledOnPurpose = ["HardState", "Lease", "NoSignals", "Taint", "Toleration"];
+    private static readonly string[] DoubledOnPurpose =
+        ["HardState", "Lease", "NoSignals", "Role", "Taint", "Toleration"];
 
     [Fact]
     public void Types_of_two_projects_have_two_names()

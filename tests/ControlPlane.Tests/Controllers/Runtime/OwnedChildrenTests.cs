@@ -7,9 +7,10 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers;
-using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Plugins;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Controllers.Runtime;
 
@@ -25,9 +26,10 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
 
     public ValueTask InitializeAsync()
     {
+        var plugin = new PluginContext("site", new(null, "", null, TimeProvider.System, NullLogger.Instance));
         _running = new ControllerRuntime(
             _api, logger: new LineLogger(OnLogLine),
-            others: context => new ReconcilerController<ConfigMap, Site>(context, new(), 2))
+            others: context => new PluginController<ConfigMap, Site>(context, plugin, "site", new(), 2))
             .RunAsync(_leadership.Token);
         return ValueTask.CompletedTask;
     }

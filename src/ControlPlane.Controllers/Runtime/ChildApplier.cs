@@ -1,0 +1,86 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Controllers.Runtime;
+
+/// <summary>Writes the children of <see cref="Plan.Own"/> by server-side apply.</summary>
+internal sealed class ChildApplier(IResourceClient client, string manager)
+{
+    /// <exception cref="ApiException"><c>AlreadyExists</c> if the name is taken, as for a plain create.</exception>
+    public async Task<ResourceObject> CreateAsync(ResourceKey key, JsonObject child, CancellationToken canceled)
+    {
+        // An apply would take over another's object that is not in the cache yet.
+        if (await client.FindAsync(key, canceled) is not null) throw ApiErrors.AlreadyExists(key.Resource, key.Name);
+        try
+        {
+            return await client.PatchAsync(
+                key, null, PatchKind.Apply, PlanExecutor.Encode(WithoutNulls(child)), new(manager), canceled);
+        }
+        catch (ApiException rejection) when (CannotApply(rejection) || rejection.IsNotFound)
+        {
+            return await client.CreateAsync(
+                key.Resource, key.Namespace, PlanExecutor.Encode(child), new(manager), canceled);
+        }
+    }
+
+    /// <summary>Applies a patch's configuration, and takes its fields from other managers.</summary>
+    /// <param name="version">The <c>resourceVersion</c> that the child must still have.</param>
+    public async Task<ResourceObject> UpdateAsync(PlanStep.Patch patch, string version, CancellationToken canceled)
+    {
+        // An apply removes only fields that it owns. Until the child is migrated, the merge patch has to remove them.
+        var patched = patch is { SupersededManagers: not null, Body.Count: > 0 }
+            ? await WriteAsync(PatchKind.Merge, patch.Body, version)
+            : null;
+        ResourceObject applied;
+        try
+        {
+            applied = await WriteAsync(
+                PatchKind.Apply, WithoutNulls(patch.Configuration!), patched is null ? version : VersionOf(patched));
+        }
+        catch (ApiException rejection) when (CannotApply(rejection))
+        {
+            return patched ?? await WriteAsync(PatchKind.Merge, patch.Body, version);
+        }
+
+        if (patch.SupersededManagers is not { } superseded) return applied;
+        var entries = applied.ToDocument().Items("metadata", "managedFields").ToList();
+        var removed = entries.RemoveAll(entry => entry.Text("operation") == "Update"
+            && entry.Text("subresource").Length == 0 && superseded.Contains(entry.Text("manager")));
+        if (removed == 0) return applied;
+        var metadata = new JsonObject { ["managedFields"] = new JsonArray([.. entries.Select(e => e.DeepClone())]) };
+        return await WriteAsync(PatchKind.Merge, new() { ["metadata"] = metadata }, VersionOf(applied));
+
+        Task<ResourceObject> WriteAsync(PatchKind kind, JsonObject body, string precondition)
+        {
+            var sent = (JsonObject)body.DeepClone();
+            sent.Metadata()["resourceVersion"] = precondition;
+            var query = new WriteQuery(manager) { Force = kind == PatchKind.Apply };
+            return client.PatchAsync(patch.Key, null, kind, PlanExecutor.Encode(sent), query, canceled);
+        }
+    }
+
+    // A server without server-side apply responds with 415. Duplicate list keys, which a create accepts, get 400 here
+    // and 500 from Kubernetes. If the child is really invalid, the plain write reports that.
+    private static bool CannotApply(ApiException rejection) => rejection.Status.Code is 400 or 415 or 500;
+
+    private static string VersionOf(ResourceObject item) => item.ResourceVersion.ToString(CultureInfo.InvariantCulture);
+
+    // In a manifest, null means "not set". In an apply it would claim the field.
+    private static JsonObject WithoutNulls(JsonObject fields) => new(
+        from field in fields
+        where field.Value is not null
+        select KeyValuePair.Create(field.Key, ValueWithoutNulls(field.Value)));
+
+    private static JsonNode? ValueWithoutNulls(JsonNode? node) => node switch
+    {
+        JsonObject fields => WithoutNulls(fields),
+        JsonArray items => new JsonArray([.. items.Select(ValueWithoutNulls)]),
+        _ => node?.DeepClone(),
+    };
+}
