@@ -9,7 +9,7 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
 {
     private const string Markup = "<i class=injected>x</i>";
 
-    // The two containers take turns, a second apart, through a file.
+    // The two containers take turns, a second apart, through files in a shared volume.
     private const string Workloads = $$"""
         apiVersion: v1
         kind: Namespace
@@ -20,14 +20,18 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
         metadata: {name: talk, namespace: shop, labels: {app: talk} }
         spec:
           terminationGracePeriodSeconds: 0
+          volumes: [{name: turns, emptyDir: {} }]
           containers:
           - name: a
             image: i
-            command: [sh, -c, 'printf "\033[32mINFO\033[0m first {{Markup}}\n"; sleep 1; touch TURN.1;
-              until test -e TURN.2; do sleep .1; done; printf "\033[1;38;5;196mERROR\033[m third\n"; exec sleep 1000']
+            volumeMounts: [{name: turns, mountPath: /tmp/turns}]
+            command: [sh, -c, 'printf "\033[32mINFO\033[0m first {{Markup}}\n"; sleep 1; touch /tmp/turns/1;
+              until test -e /tmp/turns/2; do sleep .1; done; printf "\033[1;38;5;196mERROR\033[m third\n";
+              exec sleep 1000']
           - name: b
             image: i
-            command: [sh, -c, 'until test -e TURN.1; do sleep .1; done; echo second; sleep 1; touch TURN.2;
+            volumeMounts: [{name: turns, mountPath: /tmp/turns}]
+            command: [sh, -c, 'until test -e /tmp/turns/1; do sleep .1; done; echo second; sleep 1; touch /tmp/turns/2;
               exec sleep 1000']
         ---
         apiVersion: apps/v1
@@ -97,8 +101,9 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
     [SlowFact(budgetSeconds: 400)]
     public async Task Problems_logs_the_terminal_and_apply_work_for_an_administrator_and_a_viewer()
     {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "a pod mounts a volume, which needs root");
         await using var browser = ToolBrowser.Start(server.Scratch);
-        await RunAsync(Workloads.Replace("TURN", server.Scratch["turn"]), "apply", "-f", "-");
+        await RunAsync(Workloads, "apply", "-f", "-");
         await browser.DoAsync($"open {await RunAsync(null, "dashboard")}");
         await ProblemsAsync(browser);
         await LogsAsync(browser);
@@ -129,7 +134,7 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
         await browser.DoAsync($"see status 500: {Markup}", "see Its selector app=tlak matches no pod",
             "find .card:has-text('persistentvolumeclaim/data is not bound')", $"see No contents {Markup}",
             $"see no database {Markup}", "see As a result, service/crash has no endpoints",
-            "match #troubles | gate is being skipped.*service/typo.*production.*persistentvolumeclaim/data",
+            "match #troubles | service/typo.*production.*gate is being skipped.*persistentvolumeclaim/data",
             "audit problems");
         backend.Routes["/gate"] = healthy;
         await CallWebhookAsync();
@@ -145,7 +150,7 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
     private async Task LogsAsync(Browser browser)
     {
         const string Time = @"\d\d:\d\d:\d\d.\d{3}";
-        await browser.DoAsync("open /o/core/pods/shop/talk", "see ERROR", "open /o/core/pods/shop/talk",
+        await browser.DoAsync("open /o/core/pods/shop/talk", "see third", "open /o/core/pods/shop/talk",
             $@"match #lines | ^{Time} a INFO first {Markup}\n{Time} b second\n{Time} a ERROR third\s*$",
             "find #lines .tinted:text-is('INFO')", "find #lines .tinted.bold:text-is('ERROR')", "audit logs",
             "press f", "type o FIRST", "match #log-count | 1 of 3 lines", "find #lines mark:text-is('O')",

@@ -69,6 +69,9 @@ internal static class WebhookProblems
             ClusterProblem New(string symptom, DateTimeOffset began, string command) => ignoresFailure
                 ? new(key, ProblemRank.Waiting, "is being skipped",
                     $"Webhook {name} {symptom}. Matching writes are admitted without it.", null, command, began)
+                {
+                    Tier = ProblemTier.Standard,
+                }
                 : new(key, ProblemRank.WritesRejected, "is failing",
                     $"Webhook {name} {symptom}. Matching writes are rejected.", null, command, began);
         }

@@ -11,17 +11,16 @@ const [line, host, status, leave] = ['code', '#terminal', '[role=status]', '.lea
 await new Promise(resolve => document.head.append(
   Object.assign(document.createElement('link'), { rel: 'stylesheet', href: '/tools/xterm.css', onload: resolve, onerror: resolve })));
 
-// xterm.js writes <style> elements and style attributes, which the Content Security Policy blocks. It gets a document
-// whose elements make the same changes through the CSSOM, which the policy allows.
+// xterm.js writes <style> elements and style attributes, which the Content Security Policy blocks. While a terminal
+// is open, the document creates elements that make the same changes through the CSSOM, which the policy allows.
+// The option documentOverride would not cover the scrollbar's styles.
+const createPlain = document.createElement.bind(document);
 function createElement(name) {
-  if (name !== 'style') {
-    const element = document.createElement(name);
-    element.setAttribute = setAttribute;
-    return element;
-  }
+  if (name === 'span') return Object.assign(createPlain(name), { setAttribute });
+  if (name !== 'style') return createPlain(name);
   const sheet = new CSSStyleSheet();
   document.adoptedStyleSheets.push(sheet);
-  return Object.defineProperties(document.createElement('template'), {
+  return Object.defineProperties(createPlain('template'), {
     textContent: { set: rules => sheet.replaceSync(rules) },
     remove: { value: () => { document.adoptedStyleSheets = document.adoptedStyleSheets.filter(one => one !== sheet); } },
   });
@@ -31,13 +30,6 @@ function setAttribute(name, value) {
   if (name === 'style') this.style.cssText = value;
   else Element.prototype.setAttribute.call(this, name, value);
 }
-
-const documentOverride = new Proxy(document, {
-  get(target, name) {
-    if (name === 'createElement') return createElement;
-    return typeof target[name] === 'function' ? target[name].bind(target) : target[name];
-  },
-});
 
 function connect(terminal, at, container) {
   const address = `${location.origin.replace('http', 'ws')}/shell?${new URLSearchParams({ at, container })}`;
@@ -76,8 +68,9 @@ export function open({ shell, container, command }) {
   status.textContent = 'Ctrl+] also disconnects.';
   leave.textContent = 'Disconnect';
   dialog.showModal();
+  document.createElement = createElement;
   const terminal = new Terminal({
-    documentOverride, fontFamily: getComputedStyle(host).fontFamily, fontSize: 13, scrollback: 5000,
+    fontFamily: getComputedStyle(host).fontFamily, fontSize: 13, scrollback: 5000,
     minimumContrastRatio: 4.5, theme: { background: '#0f1214', foreground: '#e6e8eb' },
   });
   const fit = new FitAddon();
@@ -99,6 +92,7 @@ export function open({ shell, container, command }) {
     socket.close();
     resizing.disconnect();
     terminal.dispose();
+    delete document.createElement;
   }, { once: true });
 }
 
