@@ -24,6 +24,7 @@ public static class Plugin
     /// <returns>The exit code: 0 if stopped, 1 on failure, or 2 for invalid arguments.</returns>
     public static async Task<int> RunAsync(string[] args)
     {
+        if (args is ["--declaration"]) return DeclarationWriter.Print(Assembly.GetEntryAssembly()!);
         if (ArgumentsOf(args) is not var (kubeconfig, context))
         {
             Console.Error.WriteLine("usage: [--kubeconfig FILE] [--context NAME]");
@@ -43,6 +44,7 @@ public static class Plugin
             };
             using var log = new ConsoleLog(Console.Out);
             if (PluginWatchdog.IsHosted) PluginWatchdog.Start();
+            await using var admission = new AdmissionClient(assembly, connection, Console.Out);
             await RunAsync(assembly, new HttpResourceClient(connection), log, Console.Out, stop.Token);
             return 0;
         }

@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
@@ -12,101 +13,222 @@ using ControlPlane.Api.Resources;
 namespace ControlPlane.PluginHosting;
 
 /// <summary>
-/// A plug-in's build output, stored as Secrets in <c>kube-system</c>, which only administrators can access. A head
-/// Secret identifies the version, and the others each hold one chunk.
+/// A plug-in's builds, stored as Secrets in <c>kube-system</c>, which only administrators can write. A head Secret
+/// lists the revisions, and the others each hold one chunk.
 /// </summary>
 /// <param name="Name">The plug-in's name, such as <c>website</c>.</param>
-/// <param name="Version">A prefix of the hash of all files.</param>
-internal sealed record PluginArchive(string Name, string Version, int ChunkCount)
+/// <param name="Revisions">Newest first, and never empty.</param>
+internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision> Revisions)
 {
     public const string Namespace = "kube-system";
 
-    /// <summary>The label on every Secret of a plug-in. Its value is the plug-in's name.</summary>
+    /// <summary>The label on every object of a plug-in. Its value is the plug-in's name.</summary>
     public const string Label = "controlplane.dev/plugin";
 
     /// <summary>The type of the head Secret.</summary>
     public const string HeadType = "controlplane.dev/plugin";
+
+    /// <summary>The limit for a compressed build. Every server holds all revisions in memory.</summary>
+    public const int SizeMaxBytes = 32 << 20;
+
+    private const string ChunkType = "controlplane.dev/plugin-piece";
+
+    // The current one and two to roll back to.
+    private const int RevisionCountMax = 3;
 
     // A Secret is limited to 1 MiB.
     private const int ChunkSizeMaxBytes = 700_000;
 
     private static readonly WriteQuery Write = new("controlplane-plugin");
 
-    /// <summary>The key of the head Secret.</summary>
-    public ResourceKey Head => new(Secret.Resource, Namespace, $"plugin.{Name}");
+    public PluginRevision Current => Revisions[0];
 
-    /// <summary>Parses a head Secret. Returns null for any other Secret.</summary>
-    public static PluginArchive? Of(ResourceObject item) =>
-        item.As<Secret>() is { Type: HeadType, Data: { } data, Metadata.Labels: { } labels }
-            && labels.TryGetValue(Label, out var name)
-            && data.TryGetValue("version", out var version) && data.TryGetValue("pieces", out var chunks)
-            && int.TryParse(Encoding.UTF8.GetString(chunks), out var count)
-            && Encoding.UTF8.GetString(version) is var hash && hash.All(char.IsAsciiHexDigitLower)
-            ? new(name, hash, count)
+    /// <summary>The key of the head Secret.</summary>
+    public ResourceKey Head => HeadOf(Name);
+
+    public static ResourceKey HeadOf(string name) => new(Secret.Resource, Namespace, $"plugin.{name}");
+
+    /// <summary>Parses a head Secret. Returns null for any other Secret, and for a corrupt one.</summary>
+    public static PluginArchive? Of(ResourceObject item)
+    {
+        if (item.As<Secret>() is not { Type: HeadType, Data: { } data, Metadata.Labels: { } labels }
+            || !labels.TryGetValue(Label, out var name))
+        {
+            return null;
+        }
+
+        // Releases up to 0.2 write and read only "version" and "pieces".
+        ImmutableArray<PluginRevision> revisions = data.ContainsKey("revisions")
+            ? [.. EmbeddedJson.Read(Text("revisions")).Items("items").Select(PluginRevision.Of)]
+            : int.TryParse(Text("pieces"), out var count) ? [new(Text("version"), count)] : [];
+        return !revisions.IsEmpty && revisions.All(revision => revision.Version.All(char.IsAsciiHexDigitLower))
+            ? new(name, revisions)
             : null;
 
-    /// <summary>
-    /// Stores the files of a directory. The previous version stays intact until the new one is complete.
-    /// </summary>
-    public static async Task<PluginArchive> StoreAsync(
+        string Text(string key) => Encoding.UTF8.GetString(data.GetValueOrDefault(key) ?? []);
+    }
+
+    /// <summary>Returns a plug-in's head Secret, or null if there is none.</summary>
+    public static async Task<ResourceObject?> FindHeadAsync(
+        IResourceClient client, string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await client.GetAsync(HeadOf(name), cancellationToken);
+        }
+        catch (ApiException absent) when (absent.IsNotFound)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Stores the files of a directory. They take effect only in <see cref="ActivateAsync"/>.</summary>
+    /// <exception cref="IOException">The files are too large.</exception>
+    public static async Task<PluginRevision> UploadAsync(
         IResourceClient client, string name, string directory, CancellationToken cancellationToken)
     {
         var zip = new MemoryStream();
         await ZipFile.CreateFromDirectoryAsync(directory, zip, CompressionLevel.Optimal, false, cancellationToken);
-        var chunks = zip.ToArray().Chunk(ChunkSizeMaxBytes).ToList();
-        var archive = new PluginArchive(name, VersionOf(directory), chunks.Count);
-        for (var i = 0; i < chunks.Count; i++)
+        if (zip.Length > SizeMaxBytes)
         {
-            await PutAsync(client, archive.ChunkKey(i), "controlplane.dev/plugin-piece", name,
-                new() { ["piece"] = Convert.ToBase64String(chunks[i]) }, cancellationToken);
+            throw new IOException($"the build of {name} has {zip.Length >> 20} MiB compressed, and the limit is"
+                + $" {SizeMaxBytes >> 20} MiB; remove packages, or run it in a Deployment");
         }
 
-        await PutAsync(client, archive.Head, HeadType, name, new()
+        var version = VersionOf(directory);
+        // Two archives of the same files differ in their timestamps, so never mix their chunks.
+        if (await FindHeadAsync(client, name, cancellationToken) is { } head
+            && Of(head)?.Revisions.FirstOrDefault(revision => revision.Version == version) is { } stored)
         {
-            ["version"] = Convert.ToBase64String(Encoding.UTF8.GetBytes(archive.Version)),
-            ["pieces"] = Convert.ToBase64String(Encoding.UTF8.GetBytes($"{chunks.Count}")),
-        }, cancellationToken);
-        await DeleteAsync(
-            client, name, key => key == archive.Head || archive.ChunkKeys.Contains(key), cancellationToken);
-        return archive;
+            return new(version, stored.ChunkCount);
+        }
+
+        var chunks = zip.ToArray().Chunk(ChunkSizeMaxBytes).ToList();
+        var uploaded = new PluginRevision(version, chunks.Count);
+        foreach (var (key, chunk) in ChunkKeys(name, uploaded).Zip(chunks))
+        {
+            var body = Encode(key, name, ChunkType, new() { ["piece"] = chunk });
+            try
+            {
+                await client.CreateAsync(key.Resource, key.Namespace, body, Write, cancellationToken);
+            }
+            catch (ApiException exists) when (exists.IsAlreadyExists)
+            {
+                await client.UpdateAsync(key, null, body, Write, cancellationToken);
+            }
+        }
+
+        return uploaded;
     }
 
-    /// <summary>Deletes a plug-in's Secrets, except those to keep.</summary>
-    /// <returns>The number of deleted Secrets.</returns>
+    /// <summary>Makes a revision the current one, and deletes those beyond the retained history.</summary>
+    /// <param name="revision">Its chunks must be stored. Its number is ignored.</param>
+    /// <returns>The revision with its new number, or null if an equal one was already current.</returns>
+    public static async Task<PluginRevision?> ActivateAsync(
+        IResourceClient client, string name, PluginRevision revision, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var head = await FindHeadAsync(client, name, cancellationToken);
+            var earlier = (head is null ? null : Of(head))?.Revisions ?? [];
+            if (earlier is [var current, ..] && current.Content == revision.Content) return null;
+            var archive = new PluginArchive(name,
+            [
+                revision with { Number = earlier.IsEmpty ? 1 : earlier[0].Number + 1 },
+                .. earlier.Where(one => one.Content != revision.Content).Take(RevisionCountMax - 1),
+            ]);
+            var body = archive.EncodeHead(head?.ResourceVersion);
+            try
+            {
+                await (head is null
+                    ? client.CreateAsync(Secret.Resource, Namespace, body, Write, cancellationToken)
+                    : client.UpdateAsync(archive.Head, null, body, Write, cancellationToken));
+            }
+            catch (ApiException raced) when (raced.IsConflict || raced.IsAlreadyExists)
+            {
+                // The leader has written the state in between.
+                continue;
+            }
+
+            var kept = archive.Revisions.SelectMany(one => ChunkKeys(name, one)).ToHashSet();
+            await DeleteAsync(
+                client, name, item => item.As<Secret>().Type == ChunkType && !kept.Contains(item.Key),
+                cancellationToken);
+            return archive.Current;
+        }
+    }
+
+    /// <summary>Deletes those of a plug-in's Secrets that match a predicate.</summary>
+    /// <returns>The number of matching Secrets.</returns>
     public static async Task<int> DeleteAsync(
-        IResourceClient client, string name, Func<ResourceKey, bool> isKept, CancellationToken cancellationToken)
+        IResourceClient client, string name, Func<ResourceObject, bool> predicate, CancellationToken cancellationToken)
     {
         var found = await client.ListAsync(
             Secret.Resource, new(Namespace, LabelSelector: $"{Label}={name}"), cancellationToken);
         // Delete the head first, so that no server looks for a deleted chunk.
-        var old = found.Items.Where(item => !isKept(item.Key)).OrderBy(item => Of(item) is null).ToList();
-        foreach (var item in old)
-        {
-            await client.DeleteAsync(item.Key, new(Uid: item.Uid), cancellationToken);
-        }
-
+        var old = found.Items.Where(predicate).OrderBy(item => Of(item) is null).ToList();
+        foreach (var item in old) await DeleteIfPresentAsync(client, item.Key, cancellationToken);
         return old.Count;
     }
 
-    /// <summary>Extracts the files into a directory, which must not exist.</summary>
+    public static async Task DeleteIfPresentAsync(
+        IResourceClient client, ResourceKey key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await client.DeleteAsync(key, DeleteQuery.Default, cancellationToken);
+        }
+        catch (ApiException absent) when (absent.IsNotFound)
+        {
+            // Both the command and the leader clean up after a plug-in.
+            return;
+        }
+    }
+
+    /// <summary>Encodes one of a plug-in's Secrets.</summary>
+    public static byte[] Encode(
+        ResourceKey key, string plugin, string type, Dictionary<string, byte[]> data, long? resourceVersion = null)
+    {
+        var document = DocumentOf(key, plugin);
+        if (resourceVersion is not null) document.Metadata()["resourceVersion"] = $"{resourceVersion}";
+        document["type"] = type;
+        foreach (var (field, value) in data) document.ObjectOrNew("data")[field] = Convert.ToBase64String(value);
+        return JsonSerializer.SerializeToUtf8Bytes(document);
+    }
+
+    /// <summary>Returns the type and metadata of an object that belongs to a plug-in.</summary>
+    public static JsonObject DocumentOf(ResourceKey key, string plugin)
+    {
+        var metadata = new JsonObject { ["name"] = key.Name, ["labels"] = new JsonObject { [Label] = plugin } };
+        if (key.Namespace is not null) metadata["namespace"] = key.Namespace;
+        var kind = key.Resource.Kind;
+        return new() { ["apiVersion"] = kind.ApiVersion, ["kind"] = kind.Kind, ["metadata"] = metadata };
+    }
+
+    /// <summary>Extracts the files of the current revision into a directory.</summary>
     public async Task UnpackAsync(IResourceClient client, string directory, CancellationToken cancellationToken)
     {
         var zip = new MemoryStream();
-        foreach (var chunk in ChunkKeys)
+        foreach (var chunk in ChunkKeys(Name, Current))
         {
             var item = await client.GetAsync(chunk, cancellationToken);
             zip.Write(item.As<Secret>().Data!["piece"]);
         }
 
-        var temporary = $"{directory}.{Environment.ProcessId}";
-        if (Directory.Exists(temporary)) Directory.Delete(temporary, recursive: true);
-        await ZipFile.ExtractToDirectoryAsync(zip, temporary, cancellationToken);
-        Directory.Move(temporary, directory);
+        await ZipFile.ExtractToDirectoryAsync(zip, directory, cancellationToken);
     }
 
-    private IEnumerable<ResourceKey> ChunkKeys => Enumerable.Range(0, ChunkCount).Select(ChunkKey);
+    private byte[] EncodeHead(long? resourceVersion) => Encode(Head, Name, HeadType, new()
+    {
+        ["version"] = Encoding.UTF8.GetBytes(Current.Version),
+        ["pieces"] = Encoding.UTF8.GetBytes($"{Current.ChunkCount}"),
+        ["revisions"] = JsonSerializer.SerializeToUtf8Bytes(
+            new JsonObject { ["items"] = new JsonArray([.. Revisions.Select(revision => revision.ToDocument())]) }),
+    }, resourceVersion);
 
-    private ResourceKey ChunkKey(int index) => new(Secret.Resource, Namespace, $"plugin.{Name}.{Version}.{index}");
+    private static IEnumerable<ResourceKey> ChunkKeys(string name, PluginRevision revision) =>
+        Enumerable.Range(0, revision.ChunkCount)
+            .Select(index => new ResourceKey(Secret.Resource, Namespace, $"plugin.{name}.{revision.Version}.{index}"));
 
     private static string VersionOf(string directory)
     {
@@ -119,32 +241,5 @@ internal sealed record PluginArchive(string Name, string Version, int ChunkCount
         }
 
         return Convert.ToHexStringLower(hash.GetHashAndReset())[..12];
-    }
-
-    private static async Task PutAsync(
-        IResourceClient client, ResourceKey key, string type, string name, JsonObject data,
-        CancellationToken cancellationToken)
-    {
-        var body = JsonSerializer.SerializeToUtf8Bytes(new JsonObject
-        {
-            ["apiVersion"] = "v1",
-            ["kind"] = "Secret",
-            ["metadata"] = new JsonObject
-            {
-                ["name"] = key.Name,
-                ["namespace"] = key.Namespace,
-                ["labels"] = new JsonObject { [Label] = name },
-            },
-            ["type"] = type,
-            ["data"] = data,
-        });
-        try
-        {
-            await client.CreateAsync(key.Resource, key.Namespace, body, Write, cancellationToken);
-        }
-        catch (ApiException exists) when (exists.IsAlreadyExists)
-        {
-            await client.UpdateAsync(key, null, body, Write, cancellationToken);
-        }
     }
 }

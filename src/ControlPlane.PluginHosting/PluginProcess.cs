@@ -11,11 +11,11 @@ namespace ControlPlane.PluginHosting;
 /// <summary>
 /// Supervises one version of a plug-in in a child process, and restarts it with exponential backoff when it exits.
 /// </summary>
-/// <param name="file">The unpacked assembly.</param>
-/// <param name="kubeconfig">The kubeconfig with which it reaches the server.</param>
+/// <param name="start">The command line, working directory and environment.</param>
 /// <param name="onStateChanged">Called on each state change.</param>
 internal sealed class PluginProcess(
-    string name, string file, string kubeconfig, Action<PluginState> onStateChanged, TimeProvider time, ILogger logger)
+    string name, ProcessStartInfo start, PluginLog log, Action<PluginState> onStateChanged, TimeProvider time,
+    ILogger logger)
 {
     // Enough for the objects of a large cluster, and low enough to stop a leak long before it affects the host.
     private const long HeapSizeMaxBytes = 256L << 20;
@@ -30,8 +30,14 @@ internal sealed class PluginProcess(
     // A run of at least this long resets the backoff.
     private static readonly TimeSpan BackoffResetTime = TimeSpan.FromMinutes(10);
 
+    private static readonly TimeSpan SetAsideRestartDelay = TimeSpan.FromSeconds(5);
+
+    // A run of this length ends a series of crashes in the reported state.
+    private static readonly TimeSpan StableTime = TimeSpan.FromMinutes(1);
+
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(5);
 
+    private readonly Lock _lock = new();
     private PluginState _state = new("Starting", time.GetUtcNow());
     private string _lastLine = "";
     private long _minute;
@@ -44,31 +50,43 @@ internal sealed class PluginProcess(
         while (!cancellationToken.IsCancellationRequested)
         {
             var started = time.GetTimestamp();
-            SetState(_state with { State = "Running", Starts = _state.Starts + 1, Errors = 0, Objects = 0 });
-            var exitCode = await RunOnceAsync(cancellationToken);
+            SetState(state => state with { State = "Running", Starts = state.Starts + 1, Errors = 0, Objects = 0 });
+            var running = RunOnceAsync(cancellationToken);
+            using (var exited = new CancellationTokenSource())
+            {
+                var stable = Task.Delay(StableTime, time, exited.Token);
+                await Task.WhenAny(running, stable);
+                if (stable.IsCompleted) SetState(state => state with { FailingSince = null });
+                await exited.CancelAsync();
+            }
+
+            var exitCode = await running;
             if (cancellationToken.IsCancellationRequested) return;
 
             // At the heap limit, the .NET 10 GC segfaults without output about as often as it throws.
             if (exitCode == SegmentationFault) _lastLine = "the plug-in crashed, possibly out of memory";
             failures = time.GetElapsedTime(started) > BackoffResetTime ? 1 : failures + 1;
             var pause = RestartBackoff.After(failures, Random.Shared.NextDouble());
+            // An object that is set aside explains the crash, and the other objects must not wait for it.
+            if (!_state.SetAside.IsEmpty && pause > SetAsideRestartDelay) pause = SetAsideRestartDelay;
+            var lastExit = $"exit code {exitCode}: {_lastLine}";
+            start.Environment["CONTROLPLANE_PLUGIN_LAST_EXIT"] = Excerpt.Of(lastExit.Replace('\0', ' '), 500);
             logger.LogWarning("plug-in {Name} exited with {ExitCode}, restarting in {Seconds:0.#} s: {Line}",
                 name, exitCode, pause.TotalSeconds, _lastLine);
-            SetState(_state with { State = "Waiting", LastError = $"exit code {exitCode}: {_lastLine}" });
+            log.Note($"exited with code {exitCode}, restarting in {pause.TotalSeconds:0.#} s");
+            SetState(state => state with
+            {
+                State = "Waiting",
+                LastError = lastExit,
+                FailingSince = state.FailingSince ?? time.GetUtcNow(),
+            });
             await Task.Delay(pause, time, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
         }
     }
 
     private async Task<int> RunOnceAsync(CancellationToken cancellationToken)
     {
-        string[] arguments = ["plugin", "run", file, "--", "--kubeconfig", kubeconfig];
-        var start = new ProcessStartInfo(Environment.ProcessPath!, arguments)
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            WorkingDirectory = Path.GetDirectoryName(file),
-        };
+        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
         start.Environment[PluginProtocol.HostVariable] = name;
         start.Environment["DOTNET_GCHeapHardLimit"] = HeapSizeMaxBytes.ToString("x");
         // Disable crash dumps of the plug-in's memory.
@@ -118,19 +136,22 @@ internal sealed class PluginProcess(
 
     private void OnOutput(string? line)
     {
-        if (string.IsNullOrWhiteSpace(line)) return;
+        if (line is null) return;
         if (line.StartsWith(PluginProtocol.StateMark, StringComparison.Ordinal))
         {
             if (EmbeddedJson.Read(line[PluginProtocol.StateMark.Length..]) is not JsonObject metrics) return;
-            SetState(_state with
+            SetState(state => state with
             {
+                SetAside = [.. metrics.Texts("setAside")],
                 Objects = metrics.Number("objects") ?? 0,
                 Errors = metrics.Number("errors") ?? 0,
-                LastError = metrics.Text("lastError") is { Length: > 0 } error ? error : _state.LastError,
+                LastError = metrics.Text("lastError") is { Length: > 0 } error ? error : state.LastError,
             });
             return;
         }
 
+        log.Append(line);
+        if (string.IsNullOrWhiteSpace(line)) return;
         // A crash message precedes its stack trace, whose lines are indented, are rules or read "Repeated 9000 times:".
         if (char.IsLetter(line[0]) && !line.StartsWith("Repeat", StringComparison.Ordinal)) _lastLine = line;
         var minute = time.GetTimestamp() / time.TimestampFrequency / 60;
@@ -138,10 +159,13 @@ internal sealed class PluginProcess(
         if (Interlocked.Increment(ref _lines) <= LinesPerMinuteMax) logger.LogInformation("{Name}: {Line}", name, line);
     }
 
-    private void SetState(PluginState state)
+    private void SetState(Func<PluginState, PluginState> change)
     {
-        if (state == _state) return;
-        _state = state.State == _state.State ? state : state with { Since = time.GetUtcNow() };
-        onStateChanged(_state);
+        lock (_lock)
+        {
+            var state = change(_state);
+            _state = state.State == _state.State ? state : state with { Since = time.GetUtcNow() };
+            onStateChanged(_state);
+        }
     }
 }

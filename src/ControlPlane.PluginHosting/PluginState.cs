@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
@@ -5,7 +6,9 @@ using ControlPlane.Api.Resources;
 namespace ControlPlane.PluginHosting;
 
 /// <summary>The state of a plug-in, which the leader writes to an annotation on its head Secret.</summary>
-/// <param name="State"><c>Starting</c>, <c>Running</c>, or <c>Waiting</c> for a restart after a crash.</param>
+/// <param name="State">
+/// <c>Starting</c>, <c>Running</c>, <c>Waiting</c> for a restart after a crash, or <c>Failed</c> to start.
+/// </param>
 /// <param name="Since">The time of the last change of <paramref name="State"/>.</param>
 /// <param name="Starts">The number of times that this leader has started it.</param>
 /// <param name="Objects">The number of objects that it manages.</param>
@@ -17,7 +20,16 @@ internal sealed record PluginState(
     public const string Annotation = "controlplane.dev/plugin-state";
 
     // Keep it short: annotations are shown to users and copied into every cache.
-    private const int ErrorLengthMax = 500;
+    private const int ErrorLengthMax = 500, SetAsideCountMax = 20;
+
+    /// <summary>The time of the first crash of the current series, or null.</summary>
+    public DateTimeOffset? FailingSince { get; init; }
+
+    /// <summary>The objects that the plug-in skips for now, each with the reason.</summary>
+    public ImmutableArray<string> SetAside { get; init; } = [];
+
+    /// <summary>Describes the Unix user and the host of the process. Empty under an earlier release.</summary>
+    public string User { get; init; } = "";
 
     /// <summary>Reads a plug-in's state. Returns null if no leader has written it yet.</summary>
     public static PluginState? Of(ResourceObject head)
@@ -27,7 +39,12 @@ internal sealed record PluginState(
         Timestamps.TryParse(state.Text("since"), out var since);
         return new(
             state.Text("state"), since, (int)Math.Min(state.Number("starts") ?? 0, int.MaxValue),
-            state.Number("objects") ?? 0, state.Number("errors") ?? 0, state.Text("lastError"));
+            state.Number("objects") ?? 0, state.Number("errors") ?? 0, state.Text("lastError"))
+        {
+            FailingSince = state.TryGetTime(out var failing, "failingSince") ? failing : null,
+            SetAside = [.. state.Texts("setAside")],
+            User = state.Text("user"),
+        };
     }
 
     /// <summary>Returns the merge patch that writes the state.</summary>
@@ -41,7 +58,11 @@ internal sealed record PluginState(
             ["objects"] = Objects,
             ["errors"] = Errors,
             ["lastError"] = Excerpt.Of(LastError, ErrorLengthMax),
+            ["user"] = User,
         };
+        if (FailingSince is { } since) state["failingSince"] = Timestamps.Format(since);
+        state.SetTexts(
+            "setAside", [.. SetAside.Take(SetAsideCountMax).Select(text => Excerpt.Of(text, ErrorLengthMax))]);
         return new()
         {
             ["metadata"] = new JsonObject { ["annotations"] = new JsonObject { [Annotation] = state.ToJsonString() } },

@@ -34,6 +34,7 @@ public static partial class Denials
         if (!request.IsResource && ServerRoutes.Find(request) is { } route) return $"; it is for {route.Audience}";
         // Nobody should widen an agent's permissions, and kubectl rejects the other two verbs.
         if (caller.IsIn(Caller.Nodes) || request.Verb is "" or "use") return "";
+        if (PluginUser.RemedyFor(caller, request) is { } interest) return interest;
 
         var kind = request.Namespace is null ? "clusterrole" : "role";
         var scope = request.Namespace is null ? "" : $" -n {Quote(request.Namespace)}";

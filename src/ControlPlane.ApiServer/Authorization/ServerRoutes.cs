@@ -11,12 +11,17 @@ internal static class ServerRoutes
 {
     public const string Root = "/controlplane/v1/";
     public const string DashboardLinks = Root + "dashboard-links";
+    public const string PluginReviews = Root + "plugin-reviews";
 
     private static readonly Policy Administrators = new($"administrators (the group {Caller.Masters})", _ => false);
     private static readonly Policy Agents = new("agents", caller => caller.IsIn(Caller.Nodes));
 
     private static readonly Policy Joining =
         new("agents and holders of a join token", caller => caller.IsIn(Caller.Joining) || caller.IsIn(Caller.Nodes));
+
+    // The endpoint limits a plug-in to its own reviews.
+    private static readonly Policy Plugins =
+        new("hosted plug-ins and administrators", caller => PluginUser.PluginOf(caller) is not null);
 
     // Each stream of the hub is authorized separately.
     private static readonly Policy Authenticated =
@@ -37,6 +42,7 @@ internal static class ServerRoutes
             INodeAuthority.JoinPath => Joining,
             AgentStream.Path or PodSession.Path => Agents,
             DashboardLinks => Users,
+            PluginReviews => Plugins,
             // Only names and addresses, which monitoring needs.
             Root + "members" when request.Verb == "get" => null,
             _ => Administrators,

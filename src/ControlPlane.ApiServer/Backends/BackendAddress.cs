@@ -12,6 +12,9 @@ internal sealed record ServiceTarget(string Namespace, string Name, int Port);
 /// <param name="CaBundle">The trusted certificates as base64 of PEM, or "" for the system's roots.</param>
 internal sealed record BackendAddress(string Url, ServiceTarget? Service, string CaBundle, bool SkipsVerification)
 {
+    /// <summary>The plug-in that the URL addresses, or null.</summary>
+    public string? Plugin => Service is null ? PluginBackends.PluginOf(Url) : null;
+
     /// <summary>Reads a webhook's <c>clientConfig</c> or an APIService's <c>spec</c>.</summary>
     public static BackendAddress Of(JsonObject? config)
     {

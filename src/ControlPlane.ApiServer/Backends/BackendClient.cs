@@ -32,12 +32,16 @@ internal sealed class BackendClient(TimeProvider time)
     /// <summary>The admission webhooks whose last call from this server failed.</summary>
     public WebhookFailures WebhookFailures { get; } = new(time);
 
+    /// <summary>The connected plug-ins, whose webhooks are called without HTTPS.</summary>
+    public PluginBackends Plugins { get; } = new(time);
+
     /// <summary>Posts a JSON document. The backend may receive it twice.</summary>
     /// <returns>The body of a successful response.</returns>
     /// <exception cref="BackendException">The call failed or timed out.</exception>
     public Task<byte[]> PostAsync(
         BackendAddress backend, ReadOnlyMemory<byte> json, TimeSpan timeout, CancellationToken cancellationToken) =>
-        CallAsync(backend, null, HttpMethod.Post, $"{backend.Url}?timeout={(int)timeout.TotalSeconds}s", request =>
+        backend.Plugin is { } plugin ? Plugins.CallAsync(plugin, backend.Url, json, timeout, cancellationToken)
+        : CallAsync(backend, null, HttpMethod.Post, $"{backend.Url}?timeout={(int)timeout.TotalSeconds}s", request =>
         {
             request.Content = new ReadOnlyMemoryContent(json);
             request.Content.Headers.ContentType = new("application/json");

@@ -43,6 +43,8 @@ internal sealed class Webhook(ResourceDescriptor resource, string configuration,
     /// <summary>Returns a 500 in kube-apiserver's words, followed by the remedy.</summary>
     public ApiException Failure(string cause) => new(new(
         500, "InternalError",
-        $"Internal error occurred: {cause}; repair the webhook, or remove it with: kubectl delete {Owner}",
+        $"Internal error occurred: {cause}; " + (Backend.Plugin is { } plugin
+            ? $"see: controlplane plugin describe {plugin}"
+            : $"repair the webhook, or remove it with: kubectl delete {Owner}"),
         new(null, null, null, null, [new("", "", cause)])));
 }

@@ -355,7 +355,8 @@ public sealed class ApiServerHost : IAsyncDisposable
                 options, store, pipeline.Feeds, bootstrap, counters,
                 new MemberEndpoint(store, store as IMemberOperations),
                 options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null,
-                new IssuerEndpoint(pipeline, identities.Issuer, address), stopping));
+                new IssuerEndpoint(pipeline, identities.Issuer, address),
+                new PluginReviewEndpoint(pipeline.Context.Backends.Plugins, stopping), stopping));
         return new ApiMiddleware(
             origins,
             identities.Authenticator,

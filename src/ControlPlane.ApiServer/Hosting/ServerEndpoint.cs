@@ -22,6 +22,7 @@ internal sealed class ServerEndpoint(
     MemberEndpoint members,
     JoinEndpoint? joining,
     IssuerEndpoint issuer,
+    PluginReviewEndpoint pluginReviews,
     CancellationToken stopping)
 {
     // The time a health check waits for a quorum read.
@@ -54,6 +55,9 @@ internal sealed class ServerEndpoint(
                 http.Request.RequirePost();
                 var link = options.DashboardLink(http.Request.Host.Host, http.Caller());
                 await SmallBody.RespondAsync(http, new JsonObject { ["link"] = link?.AbsoluteUri });
+                return true;
+            case "/controlplane" when path == ServerRoutes.PluginReviews:
+                await pluginReviews.ServeAsync(http);
                 return true;
             case "/controlplane":
                 return (joining is not null && await joining.TryServeAsync(http, path))

@@ -37,9 +37,9 @@ internal sealed class ServerHost : IAsyncDisposable
         _api = api;
         Identity = identity;
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
-        PluginHost NewPluginHost(ControllerContext context) => new(
-            context, Path.Combine(settings.DataDirectory, "plugins"),
-            path => AdminKubeConfig.Write(path, [Url], Identity));
+        PluginHost NewPluginHost(ControllerContext context) => new(context, new(
+            settings.DataDirectory, Url, identity.AuthorityPem, api.Tokens.IssueFor,
+            path => AdminKubeConfig.Write(path, [Url], Identity)));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
         var controllers = new ControllerRuntime(
             api.Client,

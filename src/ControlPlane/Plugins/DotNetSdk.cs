@@ -21,9 +21,11 @@ internal static class DotNetSdk
         try
         {
             using var process = Process.Start(start)!;
+            await using var kill = cancellationToken.Register(() => process.Kill(entireProcessTree: true));
             var errors = process.StandardError.ReadToEndAsync(cancellationToken);
             var output = await process.StandardOutput.ReadToEndAsync(cancellationToken);
             await process.WaitForExitAsync(cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
             return process.ExitCode == 0 ? output
                 : throw new CommandException($"{failure}:\n{output.Trim()}\n{(await errors).Trim()}".TrimEnd());
         }

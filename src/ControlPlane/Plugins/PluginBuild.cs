@@ -1,25 +1,99 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Plugin;
+using ControlPlane.PluginHosting;
+
 namespace ControlPlane.Plugins;
 
-/// <summary>Builds a plug-in's source file with the local .NET SDK.</summary>
-internal static class PluginBuild
+/// <summary>Builds a plug-in with the local .NET SDK.</summary>
+/// <param name="Source">The path of a C# file or a project file.</param>
+/// <param name="Name">The plug-in's name, which is derived from the file's.</param>
+internal sealed partial record PluginBuild(string Source, string Name)
 {
-    /// <summary>Publishes the plug-in and its dependencies, except .NET itself, to a directory.</summary>
-    /// <param name="file">The source file, such as <c>website.cs</c>.</param>
-    /// <exception cref="CommandException">The build failed. The message includes the compiler's output.</exception>
-    public static async Task RunAsync(string file, string directory, CancellationToken cancellationToken)
+    // The plug-in only reflects on itself. If it takes this long, its own code runs first and does not return.
+    private static readonly TimeSpan DeclarationTimeout = TimeSpan.FromSeconds(60);
+
+    /// <param name="path">A C# file, a project file, or a directory with one project in it or in <c>src</c>.</param>
+    /// <exception cref="CommandException">The path is none of these.</exception>
+    public static PluginBuild For(string path)
     {
-        await PluginPackage.UnpackAsync(cancellationToken);
-        var name = Path.GetFileNameWithoutExtension(file);
-        var output = await DotNetSdk.RunAsync(
-            $"{file} does not build", ["publish", file, "--nologo", "-o", directory, "-p:PublishAot=false"],
-            cancellationToken);
-        if (!File.Exists(Path.Combine(directory, $"{name}.dll")))
+        if (Directory.Exists(path))
         {
-            throw new CommandException($"{file} built, but there is no {name}.dll:\n{output}");
+            var projects = new[] { path, Path.Combine(path, "src") }.Where(Directory.Exists)
+                .Select(directory => Directory.GetFiles(directory, "*.csproj")).FirstOrDefault(all => all.Length > 0);
+            path = projects is [var project] ? project : throw new CommandException(projects is null
+                ? $"there is no .csproj file in \"{path}\" or its src directory; create a project with:"
+                    + " controlplane plugin new website --project"
+                : $"\"{path}\" has several projects; pass one of: {string.Join(", ", projects.Order())}");
         }
 
-        // The apphost is platform-specific and not needed, because servers load the assembly directly.
-        File.Delete(Path.Combine(directory, name));
-        File.Delete(Path.Combine(directory, $"{name}.exe"));
+        var name = Path.GetFileNameWithoutExtension(path);
+        return (File.Exists(path) ? Path.GetExtension(path) : "") switch
+        {
+            ".cs" => new(path, PluginTemplate.ValidateName(name)),
+            ".csproj" => new(path, PluginTemplate.ValidateName(Separators().Replace(name, "-").ToLowerInvariant())),
+            _ => throw new CommandException(
+                $"\"{path}\" is not a C# file or a project; create one with: controlplane plugin new website"),
+        };
     }
+
+    /// <summary>Publishes the plug-in and its dependencies, except .NET itself, to a directory.</summary>
+    /// <returns>What the plug-in declares. To get that, it is run once, without a cluster.</returns>
+    /// <exception cref="CommandException">The build failed. The message includes the compiler's output.</exception>
+    public async Task<PluginDeclaration> RunAsync(string directory, CancellationToken cancellationToken)
+    {
+        await PluginPackage.UnpackAsync(cancellationToken);
+        await DotNetSdk.RunAsync(
+            $"{Source} does not build", ["publish", Source, "--nologo", "-o", directory, "-p:PublishAot=false"],
+            cancellationToken);
+        const string Suffix = ".runtimeconfig.json";
+        var programs = Directory.GetFiles(directory, $"*{Suffix}").Select(path => path[..^Suffix.Length]).ToList();
+        var own = Path.Combine(directory, Path.GetFileNameWithoutExtension(Source));
+        var program = programs is [var only] ? only : programs.Find(path => path == own)
+            ?? throw new CommandException($"{Source} is not a program; set <OutputType>Exe</OutputType> and call"
+                + " Plugin.RunAsync(args)");
+        var declaration = await ReadDeclarationAsync($"{program}.dll", cancellationToken);
+
+        // The apphost is platform-specific and not needed, because servers load NAME.dll directly.
+        File.Delete(program);
+        File.Delete($"{program}.exe");
+        if (Path.GetFileName(program) != Name) File.Move($"{program}.dll", Path.Combine(directory, $"{Name}.dll"));
+        var runtimes = Path.Combine(directory, "runtimes");
+        foreach (var platform in Directory.Exists(runtimes) ? Directory.GetDirectories(runtimes) : [])
+        {
+            if (!ServerPlatform().IsMatch(Path.GetFileName(platform))) Directory.Delete(platform, recursive: true);
+        }
+
+        return declaration;
+    }
+
+    private async Task<PluginDeclaration> ReadDeclarationAsync(string assembly, CancellationToken cancellationToken)
+    {
+        const string Remedy = "it must start with: return await Plugin.RunAsync(args);";
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(DeclarationTimeout);
+        try
+        {
+            var output = await DotNetSdk.RunAsync(
+                $"{Source} builds, but is not a valid plug-in", [assembly, "--declaration"], timeout.Token);
+            var line = output.Split('\n')
+                .LastOrDefault(line => line.StartsWith(PluginProtocol.DeclarationMark, StringComparison.Ordinal));
+            return EmbeddedJson.Read(line?[PluginProtocol.DeclarationMark.Length..]) is JsonObject document
+                ? new(document)
+                : throw new CommandException($"{Source} does not declare its kinds; {Remedy}");
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new CommandException(
+                $"{Source} has not declared its kinds in {DeclarationTimeout.TotalSeconds} s; {Remedy}");
+        }
+    }
+
+    // Acme.WebOperator becomes acme-web-operator.
+    [GeneratedRegex("[._ ]+|(?<=[a-z0-9])(?=[A-Z])")]
+    private static partial Regex Separators();
+
+    [GeneratedRegex(@"\A(unix|linux|linux-(musl-)?(x64|arm64))\z")]
+    private static partial Regex ServerPlatform();
 }

@@ -1,4 +1,6 @@
+using System.Collections.Immutable;
 using System.CommandLine;
+using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
@@ -9,9 +11,10 @@ namespace ControlPlane.Plugins;
 internal static class PluginCommand
 {
     public static Command Create(Terminal terminal) =>
-        new("plugin", "Write custom controllers, one C# file each, and run them on the servers.")
+        new("plugin", "Write custom controllers in C# and run them on the servers.")
         {
-            New(terminal), Add(terminal), List(terminal), Remove(terminal), Run(),
+            New(terminal), Add(terminal), List(terminal), Describe(terminal), PluginLogsCommand.Create(terminal),
+            Rollback(terminal), Remove(terminal), Run(),
         };
 
     private static CommandWithExamples New(Terminal terminal)
@@ -21,15 +24,26 @@ internal static class PluginCommand
             Description = "Name of the kind that it manages, in lowercase",
             HelpName = "NAME",
         };
+        var project = new Option<bool>("--project")
+        {
+            Description = "Create a directory with a project and a test instead of a single file",
+        };
         var command = new CommandWithExamples(
             "new", "Create the source file of a new plug-in. It runs with the .NET SDK; nothing is downloaded.", """
             controlplane plugin new website
             dotnet watch run website.cs
-            """) { name };
+            controlplane plugin new website --project
+            """) { name, project };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var template = PluginTemplate.For(parsed.GetValue(name)!);
             await PluginPackage.UnpackAsync(cancellationToken);
+            if (parsed.GetValue(project))
+            {
+                await WriteProjectAsync(template, terminal, cancellationToken);
+                return ExitCode.Success;
+            }
+
             var file = $"{template.Name}.cs";
             if (File.Exists(file))
             {
@@ -59,46 +73,148 @@ internal static class PluginCommand
         return command;
     }
 
+    private static async Task WriteProjectAsync(
+        PluginTemplate template, Terminal terminal, CancellationToken cancellationToken)
+    {
+        var name = template.Name;
+        if (Path.Exists(name))
+        {
+            terminal.Out.WriteLine($"{name} already exists and was not changed; its package is installed");
+            return;
+        }
+
+        foreach (var (file, content) in PluginProject.FilesFor(template))
+        {
+            var path = Path.Combine(name, file);
+            Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+            await File.WriteAllTextAsync(path, $"{content}\n", cancellationToken);
+        }
+
+        terminal.Out.WriteLine($"""
+            {name}/ written. In that directory:
+
+              dotnet test                       # downloads xUnit
+              dotnet watch run --project src    # reloads when you edit a file
+              controlplane plugin add .         # runs it on the servers
+            """);
+    }
+
     private static CommandWithExamples Add(Terminal terminal)
     {
-        var file = new Argument<string>("file") { Description = "The plug-in's source file", HelpName = "FILE.cs" };
+        var file = new Argument<string>("file")
+        {
+            Description = "The plug-in's source file, project file or project directory",
+            HelpName = "FILE.cs | DIR",
+        };
+        var variables = new Option<string[]>("--env")
+        {
+            Description = "Set an environment variable of the plug-in. Repeatable. Earlier values are not kept",
+            HelpName = "NAME=VALUE",
+        };
+        var dryRun = new Option<bool>("--dry-run") { Description = "Build it and print its rights, but store nothing" };
         var command = new CommandWithExamples(
-            "add", "Build a plug-in and run it on the leader, replacing any previous version.",
-            "controlplane plugin add website.cs") { file };
+            "add", "Build a plug-in and run it on the leader, replacing any previous version.", """
+            controlplane plugin add website.cs
+            controlplane plugin add ./tickets --env TICKET_URL=https://tickets.example.com
+            """) { file, variables, dryRun };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var path = parsed.GetValue(file)!;
-            if (!File.Exists(path) || Path.GetExtension(path) != ".cs")
-            {
-                throw new CommandException(
-                    $"\"{path}\" is not a C# file; create one with: controlplane plugin new website");
-            }
-
-            var name = PluginTemplate.ValidateName(Path.GetFileNameWithoutExtension(path));
-            using var cluster = options.Connect(parsed, terminal);
+            var build = PluginBuild.For(parsed.GetValue(file)!);
+            var (name, environment) = (build.Name, ParseVariables(parsed.GetValue(variables) ?? []));
+            using var cluster = parsed.GetValue(dryRun) ? null : options.Connect(parsed, terminal);
             var directory = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
             try
             {
-                await ProgressIndicator.ShowAsync(
-                    terminal, $"building {path}", BuildAsync(path, directory, cancellationToken));
-                await PluginArchive.StoreAsync(cluster.Client, name, directory, cancellationToken);
+                var declaration = await ProgressIndicator.ShowAsync(
+                    terminal, $"building {build.Source}", build.RunAsync(directory, cancellationToken));
+                PluginDescription.PrintRights(terminal.Out, name, declaration);
+                if (cluster is null) return ExitCode.Success;
+                var uploaded = await PluginArchive.UploadAsync(cluster.Client, name, directory, cancellationToken);
+                var revision = await PluginArchive.ActivateAsync(cluster.Client, name, uploaded with
+                {
+                    Added = Timestamps.Format(TimeProvider.System.GetUtcNow()),
+                    Declaration = declaration,
+                    Variables = environment,
+                }, cancellationToken);
+                terminal.Out.WriteLine(revision is null ? $"{name} is unchanged"
+                    : $"{name} added as revision {revision.Number}; check its status with: controlplane plugin list");
             }
             finally
             {
                 Directory.Delete(directory, recursive: true);
             }
 
-            terminal.Out.WriteLine($"{name} added; check its status with: controlplane plugin list");
             return ExitCode.Success;
         });
         return command;
     }
 
-    private static async Task<bool> BuildAsync(string file, string directory, CancellationToken cancellationToken)
+    private static ImmutableSortedDictionary<string, string> ParseVariables(string[] assignments)
     {
-        await PluginBuild.RunAsync(file, directory, cancellationToken);
-        return true;
+        var variables = ImmutableSortedDictionary<string, string>.Empty;
+        foreach (var parts in assignments.Select(assignment => assignment.Split('=', 2)))
+        {
+            if ((parts.Length < 2 ? "write NAME=VALUE" : PluginEnvironment.ProblemOf(parts[0])) is { } problem)
+            {
+                throw new UsageException($"--env: \"{parts[0]}\" is invalid: {problem}");
+            }
+
+            variables = variables.SetItem(parts[0], parts[1]);
+        }
+
+        return variables;
+    }
+
+    private static CommandWithExamples Describe(Terminal terminal)
+    {
+        var name = PluginLookup.NameArgument();
+        var command = new CommandWithExamples(
+            "describe", "Show a plug-in's state, errors, kinds, rights and revisions.",
+            "controlplane plugin describe website") { name };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var (archive, state) = await PluginLookup.GetAsync(cluster, parsed.GetValue(name)!, cancellationToken);
+            PluginDescription.Print(terminal.Out, archive, state, TimeProvider.System.GetUtcNow());
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static CommandWithExamples Rollback(Terminal terminal)
+    {
+        var name = PluginLookup.NameArgument();
+        var to = new Option<long?>("--to-revision")
+        {
+            Description = "The revision to return to (default: the previous one)",
+            HelpName = "N",
+        };
+        var command = new CommandWithExamples(
+            "rollback", "Run an earlier revision of a plug-in, with the rights and environment that it had.", """
+            controlplane plugin rollback website
+            controlplane plugin rollback website --to-revision 3
+            """) { name, to };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var (archive, _) = await PluginLookup.GetAsync(cluster, parsed.GetValue(name)!, cancellationToken);
+            var stored = archive.Revisions;
+            var target = parsed.GetValue(to) is { } number
+                ? stored.FirstOrDefault(revision => revision.Number == number) ?? throw new CommandException(
+                    $"--to-revision: {archive.Name} has no revision {number}; choose one of"
+                        + $" {string.Join(", ", stored.Select(revision => revision.Number))}")
+                : stored.ElementAtOrDefault(1) ?? throw new CommandException(
+                    $"{archive.Name} has no earlier revision; stop it with: controlplane plugin remove {archive.Name}");
+            var activated = await PluginArchive.ActivateAsync(cluster.Client, archive.Name, target, cancellationToken);
+            PluginDescription.PrintRights(terminal.Out, archive.Name, target.Declaration);
+            terminal.Out.WriteLine(activated is null ? $"{archive.Name} already runs revision {target.Number}"
+                : $"{archive.Name} rolled back to revision {target.Number}, which is now revision {activated.Number}");
+            return ExitCode.Success;
+        });
+        return command;
     }
 
     private static CommandWithExamples List(Terminal terminal)
@@ -120,20 +236,22 @@ internal static class PluginCommand
 
     private static CommandWithExamples Remove(Terminal terminal)
     {
-        var name = new Argument<string>("name") { Description = "Name of the plug-in", HelpName = "NAME" };
+        var name = PluginLookup.NameArgument();
         var command = new CommandWithExamples(
-            "remove", "Stop a plug-in and delete its files. Its CRD and objects are kept.",
+            "remove", "Stop a plug-in and delete its files, log, account and rights. Its CRD and objects are kept.",
             "controlplane plugin remove website") { name };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
             var pluginName = PluginTemplate.ValidateName(parsed.GetValue(name)!);
-            if (await PluginArchive.DeleteAsync(cluster.Client, pluginName, _ => false, cancellationToken) == 0)
+            if (await PluginArchive.DeleteAsync(cluster.Client, pluginName, _ => true, cancellationToken) == 0)
             {
-                throw new CommandException($"there is no plug-in \"{pluginName}\"; see: controlplane plugin list");
+                throw PluginLookup.NotFound(pluginName);
             }
 
+            // The leader does this too, unless it runs an earlier release.
+            await PluginGrants.DeleteAsync(cluster.Client, pluginName, cancellationToken);
             terminal.Out.WriteLine($"{pluginName} removed");
             return ExitCode.Success;
         });

@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.InteropServices;
 using System.Runtime.Loader;
 
 namespace ControlPlane.Plugins;
@@ -24,9 +25,21 @@ internal sealed class PluginLoadContext(string directory) : AssemblyLoadContext(
         return result as int? ?? 0;
     }
 
-    protected override Assembly? Load(AssemblyName assemblyName)
+    protected override Assembly? Load(AssemblyName assemblyName) =>
+        Find("lib", $"{assemblyName.Name}.dll") is { } path ? LoadFromAssemblyPath(path) : null;
+
+    protected override nint LoadUnmanagedDll(string unmanagedDllName) =>
+        Find("native", unmanagedDllName, $"{unmanagedDllName}.so", $"lib{unmanagedDllName}.so") is { } path
+            ? LoadUnmanagedDllFromPath(path)
+            : 0;
+
+    // A package's platform-specific files take precedence: the portable one is often a stub that throws.
+    private string? Find(string assetType, params string[] names)
     {
-        var own = Path.Combine(directory, $"{assemblyName.Name}.dll");
-        return File.Exists(own) ? LoadFromAssemblyPath(own) : null;
+        var architecture = RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant();
+        return new[] { RuntimeInformation.RuntimeIdentifier, $"linux-{architecture}", "linux", "unix" }
+            .Select(platform => Path.Combine(directory, "runtimes", platform, assetType)).Where(Directory.Exists)
+            .SelectMany(assets => Directory.GetDirectories(assets).Append(assets)).Append(directory)
+            .SelectMany(candidate => names.Select(name => Path.Combine(candidate, name))).FirstOrDefault(File.Exists);
     }
 }

@@ -10,6 +10,9 @@ namespace ControlPlane.Plugins;
 /// <param name="Plural">The resource name, such as <c>websites</c>.</param>
 internal sealed partial record PluginTemplate(string Name, string Kind, string Plural)
 {
+    /// <summary>The name of the reconciler class, such as <c>Websites</c>.</summary>
+    public string Reconciler => PluralOf(Kind);
+
     /// <exception cref="UsageException">The name is not valid for a new kind.</exception>
     public static PluginTemplate For(string name)
     {
@@ -36,7 +39,7 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
         reader.ReadLine();
         return $"#:package {PluginPackage.Id}@{PluginPackage.Version}\n" + reader.ReadToEnd()
             .Replace("websites", Plural, StringComparison.Ordinal)
-            .Replace("Websites", PluralOf(Kind), StringComparison.Ordinal)
+            .Replace("Websites", Reconciler, StringComparison.Ordinal)
             .Replace("website", Name, StringComparison.Ordinal)
             .Replace("Website", Kind, StringComparison.Ordinal);
     }

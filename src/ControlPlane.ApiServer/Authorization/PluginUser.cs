@@ -1,0 +1,33 @@
+using ControlPlane.Api.Kinds;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Authorization;
+
+/// <summary>Recognizes the ServiceAccounts of hosted plug-ins.</summary>
+internal static class PluginUser
+{
+    private const string Prefix = "system:serviceaccount:kube-system:plugin.";
+
+    /// <summary>Returns the name of the plug-in that a caller is, or null.</summary>
+    public static string? PluginOf(Caller caller) =>
+        caller.Name.StartsWith(Prefix, StringComparison.Ordinal) ? caller.Name[Prefix.Length..] : null;
+
+    /// <summary>Returns the change to a plug-in's source that allows a request, or null if none does.</summary>
+    public static string? RemedyFor(Caller caller, AccessRequest request)
+    {
+        if (PluginOf(caller) is not { } plugin || !request.IsResource) return null;
+        var method = (request.Verb, request.Subresource) switch
+        {
+            ("get" or "list" or "watch", null) => "Watches",
+            ("create" or "delete", null) or ("get" or "update" or "patch", null or "status" or "scale") => "Owns",
+            _ => null,
+        };
+        if (method is null) return null;
+        var builtIn = KindTable.Served.All
+            .FirstOrDefault(resource => resource.Group == request.Group && resource.Plural == request.Resource);
+        var call = builtIn is null
+            ? $".{method}<T>(), where T is the record of {request.Resource}.{request.Group},"
+            : $".{method}<{builtIn.Kind.Kind}>()";
+        return $"; add {call} to the Interest of plug-in {plugin} and run controlplane plugin add again";
+    }
+}

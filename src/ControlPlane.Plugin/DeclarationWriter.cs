@@ -1,0 +1,75 @@
+using System.Reflection;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Records;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Plugin;
+
+/// <summary>Lists the kinds that a plug-in uses. See <see cref="PluginProtocol.DeclarationMark"/>.</summary>
+internal static class DeclarationWriter
+{
+    /// <summary>Prints the declaration without contacting a cluster.</summary>
+    /// <returns>The exit code.</returns>
+    public static int Print(Assembly assembly)
+    {
+        try
+        {
+            Console.Out.WriteLine(PluginProtocol.DeclarationMark + Of(assembly).ToJsonString());
+            return 0;
+        }
+        catch (ArgumentException error)
+        {
+            Console.Error.WriteLine($"error: {error.Message}");
+            return 1;
+        }
+    }
+
+    /// <exception cref="ArgumentException">The plug-in is invalid.</exception>
+    public static JsonObject Of(Assembly assembly)
+    {
+        var interests =
+            (from type in assembly.GetTypes()
+             where type.GetConstructor(Type.EmptyTypes) is not null && !type.IsAbstract
+             from contract in type.GetInterfaces()
+             where contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IReconciler<>)
+             select (Interest)typeof(DeclarationWriter)
+                 .GetMethod(nameof(InterestOf), BindingFlags.NonPublic | BindingFlags.Static)!
+                 .MakeGenericMethod(contract.GenericTypeArguments[0], type)
+                 .Invoke(null, BindingFlags.DoNotWrapExceptions, null, null, null)!).ToList();
+        if (interests.Count == 0)
+        {
+            throw new ArgumentException("the plug-in has no reconciler: write a class that implements IReconciler<T>"
+                + " and has a parameterless constructor");
+        }
+
+        var sources = interests.SelectMany(interest => interest.Sources).ToList();
+        var admission = AdmissionHandlers.Of(assembly);
+        return new()
+        {
+            ["defines"] = new JsonArray(
+                [.. RecordKinds.DefinitionsIn(assembly).Select(definition => (JsonNode)definition.Metadata.Name)]),
+            ["reconciles"] = ListOf(interests.Select(interest => interest.Primary)),
+            ["owns"] = ListOf(sources.Where(source => source.IsOwned).Select(source => source.Resource)),
+            ["watches"] = ListOf(sources.Where(source => !source.IsOwned).Select(source => source.Resource)),
+            ["defaults"] = ListOf(admission.Defaulted),
+            ["validates"] = ListOf(admission.Reviewed),
+        };
+    }
+
+    private static JsonArray ListOf(IEnumerable<ResourceDescriptor> resources) =>
+    [
+        .. resources.DistinctBy(resource => resource.Kind)
+            .OrderBy(resource => resource.QualifiedName, StringComparer.Ordinal)
+            .Select(resource => new JsonObject
+            {
+                ["group"] = resource.Group,
+                ["version"] = resource.Version,
+                ["resource"] = resource.Plural,
+            }),
+    ];
+
+    private static Interest InterestOf<T, TReconciler>()
+        where T : class, IResource<T>
+        where TReconciler : IReconciler<T> => TReconciler.Interest;
+}

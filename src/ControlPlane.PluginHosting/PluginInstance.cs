@@ -1,0 +1,192 @@
+using System.Diagnostics;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Patches;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Controllers.Runtime;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.PluginHosting;
+
+/// <summary>One revision of a plug-in on the leader: its sandbox, credentials, process, state and log.</summary>
+internal sealed class PluginInstance
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
+
+    // Rate-limits the writes of state and log.
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
+
+    // Also the time after which a deleted account or role is restored.
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan TokenLifetime = TimeSpan.FromHours(1);
+
+    private readonly PluginArchive _archive;
+    private readonly PluginHostOptions _options;
+    private readonly ControllerContext _context;
+    private readonly PluginLog _log;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Task _running;
+    private readonly Task _reporting;
+    private volatile PluginState? _state;
+
+    public PluginInstance(PluginArchive archive, PluginHostOptions options, ControllerContext context)
+    {
+        (_archive, _options, _context) = (archive, options, context);
+        _log = new(context.Client, archive.Name, context.Time);
+        _running = Task.Run(() => RunAsync(_stop.Token));
+        _reporting = ReportAsync(_stop.Token);
+    }
+
+    /// <summary>Stops the process and deletes its files.</summary>
+    public async Task StopAsync()
+    {
+        await _stop.CancelAsync();
+        await _running;
+        await _reporting;
+        _stop.Dispose();
+        using var timeout = new CancellationTokenSource(ReportInterval, _context.Time);
+        await TryAsync("log", () => _log.FlushAsync(timeout.Token));
+    }
+
+    private async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                await RunInSandboxAsync(cancellationToken);
+            }
+            catch (Exception problem)
+            {
+                if (cancellationToken.IsCancellationRequested) return;
+                if (_state?.LastError != problem.Message)
+                {
+                    _context.Logger.LogWarning("plug-in {Name} cannot start: {Reason}", _archive.Name, problem.Message);
+                    _log.Note($"cannot start: {problem.Message}");
+                    var since = _state?.FailingSince ?? _context.Time.GetUtcNow();
+                    _state = new("Failed", since, LastError: problem.Message) { FailingSince = since };
+                }
+
+                await PauseAsync(RetryInterval, cancellationToken);
+            }
+        }
+    }
+
+    private async Task RunInSandboxAsync(CancellationToken cancellationToken)
+    {
+        var (name, revision) = (_archive.Name, _archive.Current);
+        // Before anything that can fail, so that no write skips admission and no earlier right remains.
+        var account = revision.Declaration is null ? null
+            : await PluginGrants.ApplyAsync(_context.Client, name, revision.Declaration, cancellationToken);
+        await using var sandbox = account is not null && PluginSandbox.CanSwitchUser
+            ? await PluginSandbox.CreateForNewUserAsync(name)
+            : await PluginSandbox.CreateAsync(Path.Combine(_options.Directory, name));
+        await _archive.UnpackAsync(_context.Client, sandbox.Files, cancellationToken);
+        await sandbox.SealAsync(Path.GetFullPath(_options.DataDirectory));
+
+        var kubeconfig = Path.Combine(sandbox.Root, "kubeconfig");
+        string[] arguments =
+            ["plugin", "run", Path.Combine(sandbox.Files, $"{name}.dll"), "--", "--kubeconfig", kubeconfig];
+        var start = new ProcessStartInfo(sandbox.Command[0], [.. sandbox.Command[1..], .. arguments])
+        {
+            WorkingDirectory = sandbox.Files,
+        };
+        if (account is null)
+        {
+            _options.WriteAdminKubeConfig(kubeconfig);
+        }
+        else
+        {
+            var tokenFile = sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
+            sandbox.Write("kubeconfig", KubeConfigFor(tokenFile));
+            var inherited = PluginEnvironment.Inherited(start.Environment);
+            start.Environment.Clear();
+            foreach (var (variable, value) in inherited) start.Environment[variable] = value;
+            foreach (var (variable, value) in revision.Variables) start.Environment[variable] = value;
+            start.Environment["HOME"] = start.Environment["TMPDIR"] = sandbox.Home;
+        }
+
+        var place = $"{sandbox.Description} on {Environment.MachineName}";
+        _log.Note($"starting revision {revision.Number} as {place}");
+        var process = new PluginProcess(
+            name, start, _log, state => _state = state with { User = place }, _context.Time, _context.Logger);
+        using var running = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var refreshing =
+            account is null ? Task.CompletedTask : RefreshAsync(sandbox, account.Metadata.Uid, running.Token);
+        try
+        {
+            await process.RunAsync(cancellationToken);
+        }
+        finally
+        {
+            await running.CancelAsync();
+            await refreshing;
+        }
+    }
+
+    // The plug-in reads the token file for each request.
+    private async Task RefreshAsync(PluginSandbox sandbox, string accountUid, CancellationToken cancellationToken)
+    {
+        var issuedAt = _context.Time.GetUtcNow();
+        while (await PauseAsync(RefreshInterval, cancellationToken))
+        {
+            await TryAsync("token", async () =>
+            {
+                var account = await PluginGrants.ApplyAsync(
+                    _context.Client, _archive.Name, _archive.Current.Declaration!, cancellationToken);
+                var now = _context.Time.GetUtcNow();
+                if (account.Metadata.Uid == accountUid && (now - issuedAt).Duration() < TokenLifetime / 3) return;
+                sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
+                (accountUid, issuedAt) = (account.Metadata.Uid, now);
+            }, LogLevel.Warning);
+        }
+    }
+
+    private string KubeConfigFor(string tokenFile)
+    {
+        var yaml = KubeConfigWriter.ToYaml("controlplane", "plugin", [_options.Server], _options.AuthorityPem);
+        var config = (JsonObject)YamlDocuments.Read(yaml, "kubeconfig")[0].Root!;
+        config.Items("users").Single().ObjectOrNew("user")["tokenFile"] = tokenFile;
+        return YamlDocuments.Write(config);
+    }
+
+    private async Task ReportAsync(CancellationToken cancellationToken)
+    {
+        PluginState? reported = null;
+        while (await PauseAsync(ReportInterval, cancellationToken))
+        {
+            await TryAsync("log", () => _log.FlushAsync(cancellationToken));
+            if (_state is not { } state || ReferenceEquals(state, reported)) continue;
+            await TryAsync("state", async () =>
+            {
+                await _context.Client.PatchAsync(
+                    _archive.Head, null, PatchKind.Merge, JsonSerializer.SerializeToUtf8Bytes(state.ToPatch()),
+                    WriteQuery.Default, cancellationToken);
+                reported = state;
+            });
+        }
+    }
+
+    // A write fails if the plug-in was just removed or the store is busy. The caller's next round repeats it.
+    private async Task TryAsync(string what, Func<Task> write, LogLevel level = LogLevel.Debug)
+    {
+        try
+        {
+            await write();
+        }
+        catch (Exception problem)
+        {
+            _context.Logger.Log(
+                level, "cannot write the {What} of plug-in {Name}: {Reason}", what, _archive.Name, problem.Message);
+        }
+    }
+
+    /// <returns>False if canceled.</returns>
+    private Task<bool> PauseAsync(TimeSpan delay, CancellationToken cancellationToken) =>
+        Task.Delay(delay, _context.Time, cancellationToken)
+            .ContinueWith(static paused => !paused.IsCanceled, TaskScheduler.Default);
+}

@@ -1,0 +1,47 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.PluginHosting;
+
+/// <summary>One stored build of a plug-in, with its settings.</summary>
+/// <param name="Version">A prefix of the hash of all files.</param>
+internal sealed record PluginRevision(string Version, int ChunkCount)
+{
+    /// <summary>Starts at 1. A rollback gives the revision a new number, as for a Deployment.</summary>
+    public long Number { get; init; } = 1;
+
+    /// <summary>The time at which it was added, in RFC 3339, or empty if that is unknown.</summary>
+    public string Added { get; init; } = "";
+
+    /// <summary>Null if release 0.2 or earlier added it. It then runs as an administrator.</summary>
+    public PluginDeclaration? Declaration { get; init; }
+
+    /// <summary>The environment variables from <c>plugin add --env</c>.</summary>
+    public ImmutableSortedDictionary<string, string> Variables { get; init; } =
+        ImmutableSortedDictionary<string, string>.Empty;
+
+    /// <summary>Equal for revisions that run alike.</summary>
+    public string Content => (this with { Number = 0, Added = "" }).ToDocument().ToJsonString();
+
+    public static PluginRevision Of(JsonObject document) =>
+        new(document.Text("version"), (int)Math.Clamp(document.Number("pieces") ?? 0, 0, short.MaxValue))
+        {
+            Number = document.Number("number") ?? 1,
+            Added = document.Text("added"),
+            Declaration = document.Object("declaration") is { } declaration ? new(declaration) : null,
+            Variables = (document.Object("environment") ?? [])
+                .ToImmutableSortedDictionary(pair => pair.Key, pair => pair.Value.Text()),
+        };
+
+    public JsonObject ToDocument() => new()
+    {
+        ["number"] = Number,
+        ["version"] = Version,
+        ["pieces"] = ChunkCount,
+        ["added"] = Added,
+        ["declaration"] = Declaration?.Document.DeepClone(),
+        ["environment"] =
+            new JsonObject(Variables.Select(pair => KeyValuePair.Create(pair.Key, (JsonNode?)pair.Value))),
+    };
+}

@@ -1,0 +1,101 @@
+using System.CommandLine;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Cli;
+using ControlPlane.Client.Http;
+using ControlPlane.Commands;
+using ControlPlane.PluginHosting;
+
+namespace ControlPlane.Plugins;
+
+/// <summary><c>controlplane plugin logs</c>.</summary>
+internal static class PluginLogsCommand
+{
+    private static readonly TimeSpan ReconnectDelay = TimeSpan.FromSeconds(1);
+
+    public static CommandWithExamples Create(Terminal terminal)
+    {
+        var name = PluginLookup.NameArgument();
+        var follow = new Option<bool>("--follow", "-f") { Description = "Stream new output" };
+        var tail = new Option<int?>("--tail") { Description = "Show only the last N lines", HelpName = "N" };
+        var command = new CommandWithExamples(
+            "logs", "Print the output of a plug-in, including that of earlier starts and leaders.", """
+            controlplane plugin logs website
+            controlplane plugin logs -f website --tail 20
+            """) { name, follow, tail };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            if (parsed.GetValue(tail) is < 0 and var invalid)
+            {
+                throw new UsageException($"--tail: {invalid} is invalid; must be 0 or more");
+            }
+
+            using var cluster = options.Connect(parsed, terminal);
+            var (archive, _) = await PluginLookup.GetAsync(cluster, parsed.GetValue(name)!, cancellationToken);
+            var found = await cluster.Client.ListAsync(
+                Secret.Resource, PluginLogSegment.QueryFor(archive.Name), cancellationToken);
+            var segments = PluginLogSegment.In(found.Items);
+            var lines = string.Concat(segments.Select(segment => segment.Text)).Split('\n')[..^1];
+            foreach (var line in lines.TakeLast(parsed.GetValue(tail) ?? lines.Length))
+            {
+                terminal.Out.WriteLine(PrintableText.Of(line));
+            }
+
+            terminal.Out.Flush();
+            if (parsed.GetValue(follow))
+            {
+                await FollowAsync(cluster.Client, archive.Name, segments.LastOrDefault(), terminal, cancellationToken);
+            }
+            else if (lines.Length == 0)
+            {
+                terminal.Error.WriteLine("no output is stored: the plug-in has not started, or the leader runs an"
+                    + " earlier release, which writes it only to its own log");
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    // Follows across restarts and changes of leader, until the plug-in is removed.
+    private static async Task FollowAsync(
+        IResourceClient client, string plugin, PluginLogSegment? printed, Terminal terminal,
+        CancellationToken cancellationToken)
+    {
+        var query = PluginLogSegment.QueryFor(plugin);
+        while (true)
+        {
+            try
+            {
+                var found = await client.ListAsync(Secret.Resource, query, cancellationToken);
+                PluginLogSegment.In(found.Items).ForEach(Print);
+                if (await PluginArchive.FindHeadAsync(client, plugin, cancellationToken) is null) break;
+                await foreach (var change in
+                    client.WatchAsync(Secret.Resource, query, found.Revision, cancellationToken))
+                {
+                    if (change.Type == WatchEventType.Deleted) break;
+                    if (change.Object is { } item && PluginLogSegment.Of(item) is { } segment) Print(segment);
+                }
+            }
+            catch (Exception error)
+                when (error is ServerUnreachableException or ApiException { Status.Code: 410 or >= 500 })
+            {
+                terminal.Error.WriteLine($"reconnecting: {error.Message}");
+                await Task.Delay(ReconnectDelay, cancellationToken);
+            }
+        }
+
+        terminal.Error.WriteLine($"{plugin} was removed");
+
+        void Print(PluginLogSegment segment)
+        {
+            var skipped = segment.Sequence == printed?.Sequence ? printed.Text.Length : 0;
+            if (segment.Sequence < printed?.Sequence || segment.Text.Length <= skipped) return;
+            terminal.Out.Write(PrintableText.Of(segment.Text[skipped..]));
+            terminal.Out.Flush();
+            printed = segment;
+        }
+    }
+}

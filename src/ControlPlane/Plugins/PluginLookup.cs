@@ -1,0 +1,23 @@
+using System.CommandLine;
+using ControlPlane.Commands;
+using ControlPlane.PluginHosting;
+
+namespace ControlPlane.Plugins;
+
+/// <summary>Finds the plug-in that a command names.</summary>
+internal static class PluginLookup
+{
+    public static Argument<string> NameArgument() =>
+        new("name") { Description = "Name of the plug-in", HelpName = "NAME" };
+
+    /// <exception cref="CommandException">There is no such plug-in.</exception>
+    public static async Task<(PluginArchive Archive, PluginState? State)> GetAsync(
+        Cluster cluster, string name, CancellationToken cancellationToken) =>
+        await PluginArchive.FindHeadAsync(cluster.Client, PluginTemplate.ValidateName(name), cancellationToken)
+            is { } head && PluginArchive.Of(head) is { } archive
+            ? (archive, PluginState.Of(head))
+            : throw NotFound(name);
+
+    public static CommandException NotFound(string name) =>
+        new($"there is no plug-in \"{name}\"; see: controlplane plugin list");
+}

@@ -1,0 +1,71 @@
+namespace ControlPlane.Plugins;
+
+/// <summary>Scaffolds a plug-in as a project with a test project.</summary>
+internal static class PluginProject
+{
+    /// <summary>The version that this repository's own tests use.</summary>
+    public const string XunitVersion = "4.0.2";
+
+    private const string EntryPoint = "return await Plugin.RunAsync(args);";
+
+    /// <summary>Returns the content of each file by its relative path.</summary>
+    public static Dictionary<string, string> FilesFor(PluginTemplate template)
+    {
+        var (name, kind, reconciler) = (template.Name, template.Kind, template.Reconciler);
+        var code = template.Render();
+        return new()
+        {
+            [$"{name}.slnx"] = $"""
+                <Solution>
+                  <Project Path="src/{name}.csproj" />
+                  <Project Path="tests/{name}.Tests.csproj" />
+                </Solution>
+                """,
+            ["global.json"] = """{ "test": { "runner": "Microsoft.Testing.Platform" } }""",
+            [".gitignore"] = "bin/\nobj/",
+            [$"src/{name}.csproj"] = ProjectFile(),
+            ["src/Program.cs"] = EntryPoint,
+            [$"src/{reconciler}.cs"] =
+                code[(code.IndexOf(EntryPoint, StringComparison.Ordinal) + EntryPoint.Length)..].Trim(),
+            [$"tests/{name}.Tests.csproj"] = ProjectFile(
+                $"""<PackageReference Include="xunit.v3" Version="{XunitVersion}" />""",
+                $"""<ProjectReference Include="../src/{name}.csproj" />"""),
+            [$"tests/{reconciler}Tests.cs"] = $$"""
+                using Xunit;
+
+                public sealed class {{reconciler}}Tests
+                {
+                    [Fact]
+                    public void The_page_contains_the_text()
+                    {
+                        var site = new {{kind}}
+                        {
+                            Metadata = new() { Namespace = "default", Name = "hello", Uid = "1" },
+                            Spec = new("Hello"),
+                        };
+                        var world = World.Of(site);
+
+                        world = world.After(new {{reconciler}}().Reconcile(site, world));
+
+                        Assert.Equal("<h1>Hello</h1>", world.Get<ConfigMap>("default", "hello")!.Data!["index.html"]);
+                    }
+                }
+                """,
+        };
+    }
+
+    private static string ProjectFile(params string[] references) => $"""
+        <Project Sdk="Microsoft.NET.Sdk">
+          <PropertyGroup>
+            <OutputType>Exe</OutputType>
+            <TargetFramework>net10.0</TargetFramework>
+            <Nullable>enable</Nullable>
+            <ImplicitUsings>enable</ImplicitUsings>
+            <NuGetAudit>false</NuGetAudit>
+          </PropertyGroup>
+          <ItemGroup>
+            <PackageReference Include="{PluginPackage.Id}" Version="{PluginPackage.Version}" />
+        {string.Concat(references.Select(reference => $"    {reference}\n"))}  </ItemGroup>
+        </Project>
+        """;
+}
