@@ -33,7 +33,7 @@ public static class DashboardEndpoints
     {
         var cluster = new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, stopping);
         var renderer = new PageRenderer(
-            routes.ServiceProvider, routes.ServiceProvider.GetRequiredService<ILoggerFactory>());
+            routes.ServiceProvider, routes.ServiceProvider.GetRequiredService<ILoggerFactory>(), time);
         var revisions = new RevisionTimes();
         var clock = time.CreateTimer(_ =>
         {
@@ -42,13 +42,15 @@ public static class DashboardEndpoints
         }, null, TimeSpan.Zero, TimeSpan.FromSeconds(1));
         stopping.Register(clock.Dispose);
         var history = new ObjectHistory(sources, revisions, time);
-        var pages = new PageStream(cluster, revisions, new(sources, history, revisions, time), renderer, time);
+        var pages = new PageStream(cluster, revisions,
+            new(sources, history, revisions, new(sources.Client, time, stopping), time), renderer, time);
         // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);
         var actions = new ActionEndpoint(new(cluster, history, sources, time));
         routes.MapTools(sources, login, time, stopping);
-        foreach (var path in PageView.Tabs.Select(tab => tab.Path).Append(ObjectAddresses.Object + "{**object}"))
+        foreach (var path in PageView.Tabs.Select(tab => tab.Path)
+            .Append(ObjectAddresses.Object + "{**object}").Append(ObjectAddresses.Kind + "{**kind}"))
         {
             routes.MapGet(path, async context =>
             {

@@ -90,9 +90,9 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await ApplyExampleAsync("website");
         await browser.DoAsync("fits", "judged", "picture now",
             // The second tab, its filter and the first search result.
-            "press 2", "at /work", "see website/hello", "see next in", "press /", "type crash",
-            "at /work?q=crash", "see 1 of ", "fits", "judged",
-            "press Enter", "at /o/apps/deployments/default/crash", "see restarted", "see begins",
+            "press 2", "at /work", "see website/hello", "see next in", "press /", "type deployment crash",
+            "at /work?q=deployment+crash", "see 1 of ", "fits", "judged",
+            "press Enter", "at /o/apps/deployments/default/crash", "see 1 pod: ", "see begins",
             "see replicaset/crash-", "see YAML", "press y",
             // An action asks for confirmation and shows the equivalent shell command.
             "press /", "type scale crash", "press Enter", "find #number", "type 2",

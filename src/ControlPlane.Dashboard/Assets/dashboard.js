@@ -2,7 +2,10 @@
 import { readLines } from '/tools/requests.js';
 
 const find = id => document.getElementById(id);
-const setState = text => { find('state').textContent = text; };
+function setState(text) {
+  find('state').textContent = text;
+  find('state').classList.toggle('live', text === 'live' || text.startsWith('Done'));
+}
 const storage = window.localStorage;
 const texts = {};
 let listening = new AbortController();
@@ -62,6 +65,7 @@ function goTo(name, value) {
   const query = new URLSearchParams(location.search);
   if (value) query.set(name, value);
   else query.delete(name);
+  if (name !== 'page' && name !== 'at') query.delete('page');
   const text = query.toString().replaceAll('%3A', ':');
   history.replaceState(null, '', location.pathname + (text && `?${text}`));
   listening.abort();
@@ -114,16 +118,29 @@ slider.addEventListener('input', () => {
 slider.addEventListener('keydown', () => { if (!moving) showTime(); });
 find('play').addEventListener('click', play);
 
-// Carry the displayed time over to linked pages.
+// Carry the displayed time over to linked pages, and the selected namespace to other lists.
+function carryOver(address) {
+  const url = new URL(address, location.href);
+  const namespace = new URLSearchParams(location.search).get('ns');
+  if (shownTime()) url.searchParams.set('at', shownTime());
+  if (namespace && /^\/(k\/|work$|resources$)/.test(url.pathname)) url.searchParams.set('ns', namespace);
+  return url.pathname + url.search.replaceAll('%3A', ':') + url.hash;
+}
 for (const kind of ['click', 'auxclick']) {
   document.addEventListener(kind, ({ target }) => {
     const link = target.closest?.('a[href^="/"]');
-    if (!link || !shownTime()) return;
-    const url = new URL(link.href);
-    url.searchParams.set('at', shownTime());
-    link.href = url.pathname + url.search.replaceAll('%3A', ':');
+    if (link) link.href = carryOver(link.href);
   }, true);
 }
+
+// A control with data-param sets that query parameter to its value: sort order, page, namespace or color mode.
+document.addEventListener('click', ({ target }) => {
+  if (target.matches('button[data-param]')) goTo(target.dataset.param, target.value);
+  else if (target.dataset.href) location.assign(carryOver(target.dataset.href));
+});
+document.addEventListener('change', ({ target }) => {
+  if (target.matches('select[data-param]')) goTo(target.dataset.param, target.value);
+});
 
 function showSteps(steps) {
   for (const { id, start, removed, lines } of steps) {
@@ -155,21 +172,35 @@ function showAges(root) {
   }
 }
 
+// The server sends a keep-alive every ten seconds. A host that lost power never closes the connection.
+const SILENCE_MS_MAX = 25_000;
+
 // Keeps one stream open, reconnecting as needed. Each new stream starts from empty content.
 async function follow(path, onLines, begin, onState) {
   for (;;) {
     const signal = listening.signal;
+    const silence = new AbortController();
+    let watchdog;
+    const heard = () => {
+      clearTimeout(watchdog);
+      watchdog = setTimeout(() => silence.abort(), SILENCE_MS_MAX);
+    };
     try {
-      const response = await openStream(path, signal);
+      heard();
+      const response = await openStream(path, AbortSignal.any([signal, silence.signal]));
       if (response.status === 401) return showLogin('Your session has ended.');
       if (response.ok) {
         begin();
         onState(shownTime() ? 'past' : 'live');
-        await readLines(response.body, onLines);
+        await readLines(response.body, lines => {
+          heard();
+          onLines(lines);
+        });
       }
     } catch {
       // The server is unreachable, or the user changed the filter. The next iteration reconnects.
     }
+    clearTimeout(watchdog);
     if (signal.aborted) continue;
     onState('connection lost, reconnecting');
     await new Promise(resolve => setTimeout(resolve, 1000));
@@ -208,7 +239,6 @@ function highlightNodes() {
   for (const place of workload?.dataset.nodes.split(' ') ?? []) cells[place]?.classList.add('lit');
 }
 for (const kind of ['mouseover', 'mouseleave', 'focusin', 'focusout']) find('map')?.addEventListener(kind, highlightNodes);
-find('map')?.addEventListener('click', ({ target }) => { if (target.dataset.by) goTo('by', target.dataset.by); });
 
 // The same shortcuts as k9s.
 const keys = { s: '[data-shell]', y: '#yaml summary', r: '#verdict [data-do=restart]' };
@@ -223,7 +253,7 @@ addEventListener('keydown', event => {
     if (event.key === 'Escape') event.target.blur?.();
     return;
   }
-  const tab = document.querySelectorAll('nav a')[Number(event.key) - 1];
+  const tab = document.querySelectorAll('#tabs a')[Number(event.key) - 1];
   const button = keys[event.key] && document.querySelector(keys[event.key]);
   if (event.key === '/' || event.key === ':') find('find').focus();
   else if (event.key === 't') slider.focus();

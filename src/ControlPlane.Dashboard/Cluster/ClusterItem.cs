@@ -27,8 +27,8 @@ public sealed record ClusterItem(ResourceObject Object, IResource View)
     /// <summary>The node on which the pod holds resources, or null.</summary>
     public string? NodeName { get; } = View is Pod { IsBound: true, IsFinished: false } pod ? pod.Spec.NodeName : null;
 
-    public double CpuMilli { get; } =
-        View is Pod pod && PodTotals.Requests(pod.Spec).TryGetValue("cpu", out var cpu) ? cpu.MilliValue : 0;
+    public ComputeAmounts Requests { get; } =
+        View is Pod pod ? ComputeAmounts.Of(PodTotals.Requests(pod.Spec)) : default;
 
     /// <summary>Whether the object is a pod that is neither ready nor terminating.</summary>
     public bool IsUnready { get; } = View is Pod { IsReady: false, Metadata.IsBeingDeleted: false };

@@ -107,6 +107,14 @@ public sealed class ClusterSnapshot
     /// <summary>The objects that belong to no workload, such as Services, claims and plug-ins.</summary>
     internal IEnumerable<ClusterItem> Supporting => _supporting.Concat(_hidden);
 
+    /// <summary>The sorted names of the namespaces that the viewer may get, or in which it sees a workload.</summary>
+    public IReadOnlyList<string> Namespaces => field ??= [.. _queueByNamespace.Keys
+        .Union(Workloads.Select(workload => workload.Item.Key.Namespace).OfType<string>())
+        .Order(StringComparer.Ordinal)];
+
+    private ILookup<ResourceDescriptor, ClusterItem> ItemsByKind =>
+        field ??= Items.Concat(_events).ToLookup(item => item.Object.Resource);
+
     private IEnumerable<Event> UnsortedEvents => _events.Select(item => (Event)item.View);
 
     /// <summary>Returns the snapshot of only the objects that a viewer may list.</summary>
@@ -126,6 +134,14 @@ public sealed class ClusterSnapshot
     /// <summary>Returns the unfinished pods on a node.</summary>
     public IEnumerable<Pod> PodsOn(string node) => _podsByNode[node].Select(item => item.Pod!);
 
+    public IEnumerable<ClusterItem> PodItemsOn(string node) => _podsByNode[node];
+
+    /// <summary>Returns the events, or the <see cref="Items"/> of another kind, unordered.</summary>
+    public IEnumerable<ClusterItem> ItemsOf(ResourceDescriptor kind) => ItemsByKind[kind];
+
+    /// <summary>Returns the workloads, pods and custom objects that an object controls directly.</summary>
+    public IEnumerable<ClusterItem> OwnedBy(string uid) => _owned[uid];
+
     public string QueueOf(Pod pod) => QueueOf(pod.Metadata.Namespace!);
 
     public string QueueOf(string @namespace) => _queueByNamespace.GetValueOrDefault(@namespace) ?? Queue.DefaultName;
@@ -134,8 +150,11 @@ public sealed class ClusterSnapshot
         _uses.GetOrAdd(node.Metadata.Name, name => NodeUse.Of(node, _podsByNode[name]));
 
     /// <summary>Returns the pod itself, or the pods that another object owns transitively, newest first.</summary>
-    public IEnumerable<Pod> PodsOf(ResourceKey key) =>
-        Find(key) is { } item ? ClusterItem.PodsIn(SelfAndDescendants(item)) : [];
+    public IEnumerable<Pod> PodsOf(ResourceKey key) => ClusterItem.PodsIn(PodItemsOf(key));
+
+    /// <summary>Like <see cref="PodsOf"/>, but unordered.</summary>
+    public IEnumerable<ClusterItem> PodItemsOf(ResourceKey key) =>
+        Find(key) is { } item ? SelfAndDescendants(item).Where(part => part.Pod is not null) : [];
 
     public static DateTimeOffset TimeOf(Event clusterEvent) =>
         clusterEvent.LastTimestamp ?? clusterEvent.EventTime ?? clusterEvent.Metadata.CreationTimestamp;
@@ -157,11 +176,11 @@ public sealed class ClusterSnapshot
     public IReadOnlySet<string> SubtreeUidsOf(ResourceKey key) => Find(key) is not { } item ? new HashSet<string>()
         : SelfAndDescendants(item).Select(one => one.Object.Uid).ToHashSet(StringComparer.Ordinal);
 
+    public ClusterItem? Find(ResourceKey key) => _found.GetOrAdd(key, _ =>
+        Items.FirstOrDefault(item => (item.Pod is not null) == (key.Resource == Pod.Resource) && item.Key == key));
+
     private static string? QueueLabelOf(ClusterItem item) =>
         item.Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel);
-
-    private ClusterItem? Find(ResourceKey key) => _found.GetOrAdd(key, _ =>
-        Items.FirstOrDefault(item => (item.Pod is not null) == (key.Resource == Pod.Resource) && item.Key == key));
 
     // Objects with the same owner are either all roots or all not.
     private IEnumerable<WorkItem> FindWorkloads() => _owned

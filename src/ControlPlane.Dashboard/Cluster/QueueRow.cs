@@ -15,6 +15,9 @@ internal sealed record QueueRow(
     /// <summary>The number of ancestor queues.</summary>
     public int Depth { get; init; }
 
+    /// <summary>The queue's own tier, or else the one that it inherits.</summary>
+    public string Tier { get; init; } = Spec.Tier ?? "standard";
+
     public bool Borrows => SharePercent > EntitlementPercent + RoundingPercent;
 
     public bool Lends => SharePercent < EntitlementPercent - RoundingPercent;
@@ -40,7 +43,10 @@ internal sealed record QueueRow(
         {
             if (!unseen.Remove(row.Name)) continue;
             tree.Add(row);
-            foreach (var child in below[row.Name].Reverse()) open.Push(child with { Depth = row.Depth + 1 });
+            foreach (var child in below[row.Name].Reverse())
+            {
+                open.Push(child with { Depth = row.Depth + 1, Tier = child.Spec.Tier ?? row.Tier });
+            }
         }
 
         return tree;

@@ -24,7 +24,8 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
     public async Task<ResourceObject?> ReadAsync(ResourceKey key, long revision, CancellationToken cancellationToken)
     {
         if (revision < Math.Max(1, sources.Revisions().Oldest)) return null;
-        var query = new ListQuery(key.Namespace, FieldSelector: $"metadata.name={key.Name}") { AtRevision = revision };
+        var name = key.Name.Replace(@"\", @"\\").Replace(",", @"\,").Replace("=", @"\=");
+        var query = new ListQuery(key.Namespace, FieldSelector: $"metadata.name={name}") { AtRevision = revision };
         return (await sources.Client.ListAsync(key.Resource, query, cancellationToken)).Items.SingleOrDefault();
     }
 

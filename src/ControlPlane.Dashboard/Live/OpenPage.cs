@@ -6,14 +6,15 @@ namespace ControlPlane.Dashboard.Live;
 
 /// <summary>A page that browsers have open. It is read and rendered once for all viewers with one identity.</summary>
 internal sealed class OpenPage(
-    PageView first, IDashboardUser user, Func<ClusterSnapshot> cluster, PageReader reader, PageRenderer renderer,
-    TimeProvider time)
+    PageView first, IDashboardUser user, string audience, Func<ClusterSnapshot> cluster, PageReader reader,
+    PageRenderer renderer, TimeProvider time)
 {
     // Viewers poll at different times, so reuse a rendering for this long.
     private static readonly TimeSpan RenderInterval = TimeSpan.FromMilliseconds(400);
 
     private readonly SemaphoreSlim _renderLock = new(1, 1);
     private readonly VisibleCluster _visible = new(user);
+    private readonly CatalogReader _catalog = reader.CatalogFor(user);
     private readonly PageView _blank = first;
     private PageView _view = first;
     private ClusterSnapshot? _shown;
@@ -35,6 +36,13 @@ internal sealed class OpenPage(
             if (IsWithin(RenderInterval, _renderedAt)) return _lines;
             var snapshot = _visible.Of(cluster());
             var view = await ReadAsync(snapshot.Revision, cancellationToken);
+            var catalog = await _catalog.ReadAsync(view, snapshot.Revision, cancellationToken);
+            var usage = reader.PollUsage(view, snapshot, user, audience);
+            if (!ReferenceEquals(catalog, view.Catalog) || !ReferenceEquals(usage, view.Usage))
+            {
+                view = view with { Catalog = catalog, Usage = usage };
+            }
+
             if (ReferenceEquals(snapshot, _shown) && ReferenceEquals(view, _view)) return _lines;
             var lines = new List<string[]>();
             foreach (var part in Sections) lines.Add((await renderer.RenderAsync(part, snapshot, view)).Split('\n'));

@@ -1,21 +1,31 @@
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Dashboard.Usage;
 
 namespace ControlPlane.Dashboard.Live;
 
 /// <summary>Reads the data that a page needs in addition to the <see cref="ClusterSnapshot"/>.</summary>
 internal sealed class PageReader(
-    DashboardSources sources, ObjectHistory history, RevisionTimes revisions, TimeProvider time)
+    DashboardSources sources, ObjectHistory history, RevisionTimes revisions, UsageSampler usage, TimeProvider time)
 {
     private const int ShareCount = 30;
 
-    private ResourceDescriptor NodeMetrics =>
-        sources.Kinds().All.First(kind => kind.QualifiedName == "nodes.metrics.k8s.io");
+    // In a larger cluster, the table of nodes has their usage only while the map is colored by it.
+    private const int MeasuredNodesMax = 300;
+
+    public CatalogReader CatalogFor(IDashboardUser user) => new(sources, user, time);
+
+    /// <summary>Returns the usage that a page shows, or null if it shows none.</summary>
+    public UsageHistory? PollUsage(PageView view, ClusterSnapshot cluster, IDashboardUser user, string audience)
+    {
+        var isShown = view.At is null && (view.Item is { } item ? UsageScope.Applies(item.Key, cluster)
+            : view.ColorBy == "used" || (view is { Tab: "Nodes", About: null }
+                && cluster.Nodes.Length <= MeasuredNodesMax));
+        return isShown ? usage.Poll(view.Item, cluster, user, audience) : null;
+    }
 
     /// <summary>Returns the interval after which a page is re-read even if the snapshot is unchanged.</summary>
     public static TimeSpan LifetimeOf(PageView view) =>
@@ -29,10 +39,8 @@ internal sealed class PageReader(
                 view with { Facts = await sources.Server.ReadFactsAsync(cancellationToken) },
             { Tab: "Queues" } when MayList(Queue.Resource) =>
                 view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) },
-            { ColorBy: "used", At: null } => view with
-            {
-                UsedCpu = MayList(NodeMetrics) ? await UsedCpuAsync(cancellationToken) : [],
-            },
+            // A new instance is rendered again, which updates the durations in its cells.
+            { Listing: not null } => view with { },
             _ => view,
         };
 
@@ -70,12 +78,5 @@ internal sealed class PageReader(
         }
 
         return rows.ToLookup(row => row.Name, row => row.SharePercent);
-    }
-
-    private async Task<Dictionary<string, Quantity>> UsedCpuAsync(CancellationToken cancellationToken)
-    {
-        return (await sources.Client.ListAsync(NodeMetrics, ListQuery.All, cancellationToken)).Items.ToDictionary(
-            node => node.Name,
-            node => Quantity.TryParse(node.ToDocument().Text("usage", "cpu"), out var cpu) ? cpu : Quantity.Zero);
     }
 }

@@ -42,7 +42,9 @@ internal sealed class PageStream(
         var page = Join(view, session, past);
         try
         {
-            await using var browser = new StreamWriter(BodyOf(context));
+            // A writer closes its stream synchronously, which Kestrel forbids when gzip writes its trailer.
+            await using var body = BodyOf(context);
+            await using var browser = new StreamWriter(body, leaveOpen: true);
             var texts = page.Sections.Select(section => new SectionText(section.Id)).ToList();
             var sentAt = time.GetUtcNow();
             while (session.IsActive)
@@ -86,7 +88,8 @@ internal sealed class PageStream(
         {
             if (!_openByAddress.TryGetValue((view.Address, session.Audience), out var page))
             {
-                page = new(view, session.User, () => past ?? cluster.Snapshot(), reader, renderer, time);
+                page = new(
+                    view, session.User, session.Audience, () => past ?? cluster.Snapshot(), reader, renderer, time);
                 _openByAddress[(view.Address, session.Audience)] = page;
             }
 

@@ -13,5 +13,8 @@ internal static class SecurityHeaders
         headers.XContentTypeOptions = "nosniff";
         headers["Referrer-Policy"] = "no-referrer";
         headers.CacheControl = "no-store";
+
+        // Keeps nginx from buffering the streams.
+        headers["X-Accel-Buffering"] = "no";
     }
 }

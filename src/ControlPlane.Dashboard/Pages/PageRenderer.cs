@@ -6,12 +6,17 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Dashboard.Pages;
 
 /// <summary>Renders components to HTML.</summary>
-internal sealed class PageRenderer(IServiceProvider services, ILoggerFactory logging)
+internal sealed class PageRenderer(IServiceProvider services, ILoggerFactory logging, TimeProvider time)
 {
     public Task<string> RenderAsync(PageView view) => RenderAsync(typeof(Shell), new() { ["View"] = view });
 
     public Task<string> RenderAsync(PageSection section, ClusterSnapshot cluster, PageView view) =>
-        RenderAsync(section.Component, new() { ["Cluster"] = cluster, ["View"] = view });
+        RenderAsync(section.Component, new()
+        {
+            ["Cluster"] = cluster,
+            ["View"] = view,
+            ["Now"] = cluster.Revision is null ? time.GetUtcNow() : cluster.Now,
+        });
 
     private async Task<string> RenderAsync(Type component, Dictionary<string, object?> parameters)
     {

@@ -1,16 +1,18 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
+using ControlPlane.Dashboard.Objects;
+using ControlPlane.Dashboard.Usage;
 using Microsoft.AspNetCore.WebUtilities;
 
 namespace ControlPlane.Dashboard.Pages;
 
 /// <summary>One dashboard URL: its sections and their data.</summary>
 /// <param name="Address">The path and query.</param>
-/// <param name="Tab">The active tab.</param>
+/// <param name="Tab">The active tab. Empty on the page of an object or a kind.</param>
 /// <param name="Filter">The search text. Empty matches everything.</param>
 /// <param name="About">The object that a detail page shows.</param>
 public sealed record PageView(
@@ -20,20 +22,43 @@ public sealed record PageView(
     public static readonly ImmutableArray<(string Path, string Tab)> Tabs =
     [
         ("/", "Overview"), ("/work", "Workloads"), ("/nodes", "Nodes"), ("/queues", "Queues"),
-        ("/cluster", "Cluster"), ("/apply", "Apply"),
+        ("/cluster", "Cluster"), ("/packing", "Packing"), ("/resources", "Resources"), ("/apply", "Apply"),
     ];
 
-    /// <summary>The sections at the top of every page: the displayed time and the search results.</summary>
+    /// <summary>The sections in every page's frame: the displayed time, search results and the kinds.</summary>
     public static readonly ImmutableArray<PageSection> Above =
-        [new("moment", typeof(DisplayedTime)), new("found", typeof(SearchResults))];
+        [new("moment", typeof(DisplayedTime)), new("found", typeof(SearchResults)), new("kinds", typeof(KindMenu))];
 
     /// <summary>The color modes of the node map. The first is the default.</summary>
     public static readonly ImmutableArray<string> ColorModes = ["requested", "used", "queue", "zone"];
 
+    private static readonly ImmutableArray<PageSection> ObjectSections =
+    [
+        new("verdict", typeof(ObjectSummary), IsWide: true), new("usage", typeof(UsageCharts)),
+        new("parts", typeof(ObjectPods)), new("tables", typeof(ObjectTables)), new("index", typeof(KindIndex)),
+        new("changes", typeof(ObjectChanges)), new("events", typeof(ObjectEvents)), new("yaml", typeof(ObjectYaml)),
+        new("details", typeof(ObjectDetails), IsAside: true), new("related", typeof(RelatedObjects), IsAside: true),
+        new("conditions", typeof(ObjectConditions), IsAside: true),
+    ];
+
     public string ColorBy { get; init; } = ColorModes[0];
 
-    /// <summary>CPU usage by node name, if the map is colored by usage.</summary>
-    public IReadOnlyDictionary<string, Quantity>? UsedCpu { get; init; }
+    /// <summary>The namespace that lists are limited to, or null for all.</summary>
+    public string? Namespace { get; init; }
+
+    /// <summary>The column to sort by, after <c>-</c> if descending. Empty for the default order.</summary>
+    public string Sort { get; init; } = "";
+
+    /// <summary>The requested page of a long table, starting at 1.</summary>
+    public int PageNumber { get; init; } = 1;
+
+    /// <summary>The table of the kind that the page lists, or null.</summary>
+    public KindListing? Listing { get; init; }
+
+    public ObjectCatalog Catalog { get; init; } = new(KindTable.Served);
+
+    /// <summary>The usage of <see cref="Item"/>, or of all nodes. Null if the page shows none.</summary>
+    public UsageHistory? Usage { get; init; }
 
     /// <summary>On the queues page, each queue's share in percent over the last few minutes.</summary>
     public ILookup<string, double>? Shares { get; init; }
@@ -58,7 +83,7 @@ public sealed record PageView(
     /// <summary>Why the viewer may not see the object of a detail page, or null.</summary>
     public string? Denial { get; init; }
 
-    public string Title => About is { } key ? key.Name : Tab;
+    public string Title => About?.Name ?? (Listing is null ? Tab : ObjectCatalog.TitleOf(Listing.Kind));
 
     /// <param name="address">The path and query.</param>
     /// <param name="kinds">The kinds that are currently served.</param>
@@ -77,14 +102,26 @@ public sealed record PageView(
             at = parsed;
         }
 
+        var view = new PageView(address, "", [], filter)
+        {
+            At = at,
+            Catalog = new(kinds),
+            Namespace = Value("ns") is { Length: > 0 } place ? place : null,
+            Sort = Value("sort"),
+            PageNumber = int.TryParse(Value("page"), out var number) ? number : 1,
+        };
         if (ObjectAddresses.Find(path, kinds) is { } key)
         {
-            return new(address, "Workloads",
-                [new("verdict", typeof(ObjectSummary)), new("parts", typeof(OwnedObjects), IsAside: true),
-                new("changes", typeof(ObjectChanges)), new("events", typeof(ObjectEvents)),
-                new("yaml", typeof(ObjectYaml))], filter, key)
+            return view with { About = key, Sections = ObjectSections };
+        }
+
+        if (view.Catalog.Listable.FirstOrDefault(kind => ObjectAddresses.Of(kind) == path) is { } listed)
+        {
+            return view with
             {
-                At = at,
+                Listing = new(listed),
+                Sections = [new("list", typeof(KindTableView))],
+                Sort = view.Sort.Length == 0 && listed.QualifiedName == "events" ? "Age" : view.Sort,
             };
         }
 
@@ -92,6 +129,7 @@ public sealed record PageView(
         {
             "/" =>
             [
+                new("totals", typeof(ClusterTotals), IsWide: true),
                 new("troubles", typeof(ProblemList)), new("happening", typeof(InProgress)),
                 new("map", typeof(NodeMap), IsAside: true), new("shares", typeof(QueueTable), IsAside: true),
                 new("schedules", typeof(Schedules), IsAside: true),
@@ -100,15 +138,29 @@ public sealed record PageView(
             "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
             "/queues" => [new("shares", typeof(QueueTable)), new("waiting", typeof(PendingPods))],
             "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
+            "/packing" => [new("packing", typeof(PackingView))],
+            "/resources" => [new("index", typeof(KindIndex))],
             "/apply" => [new("apply-targets", typeof(ApplyTargets))],
             _ => [],
         };
-        return sections.IsEmpty ? null : new(address, Tabs.First(tab => tab.Path == path).Tab, sections, filter)
+        return sections.IsEmpty ? null : view with
         {
-            At = at,
-            ColorBy = ColorModes.FirstOrDefault(one => one == values.GetValueOrDefault("by"), ColorModes[0]),
+            Tab = Tabs.First(tab => tab.Path == path).Tab,
+            Sections = sections,
+            ColorBy = ColorModes.FirstOrDefault(one => one == Value("by"), ColorModes[0]),
         };
+
+        string Value(string name) => values.GetValueOrDefault(name).ToString();
     }
+
+    /// <summary>Sorts rows by the column in <see cref="Sort"/>. Rows that compare equal keep their order.</summary>
+    /// <param name="keyOf">Returns a row's value in a column, or null if there is no such column.</param>
+    public IEnumerable<T> Sorted<T>(IEnumerable<T> rows, Func<T, string, IComparable?> keyOf) => Sort switch
+    {
+        "" => rows,
+        ['-', .. var column] => rows.OrderByDescending(row => keyOf(row, column)),
+        _ => rows.OrderBy(row => keyOf(row, Sort)),
+    };
 
     /// <summary>Returns whether a row matches the filter: each word must occur in one of the given strings.</summary>
     public bool Shows(params ReadOnlySpan<string?> texts)
@@ -129,4 +181,5 @@ public sealed record PageView(
 /// <param name="Id">The element ID.</param>
 /// <param name="Component">The component that renders it.</param>
 /// <param name="IsAside">Whether it is shown in the side column on wide screens.</param>
-public sealed record PageSection(string Id, Type Component, bool IsAside = false);
+/// <param name="IsWide">Whether it is shown above both columns.</param>
+public sealed record PageSection(string Id, Type Component, bool IsAside = false, bool IsWide = false);

@@ -10,11 +10,17 @@
 //   press KEY           presses a key
 //   click LABEL         presses a button
 //   click-link TEXT     follows a link
+//   follow SELECTOR     clicks an element
 //   at PATH             waits until the address is this one
 //   type TEXT           types
 //   back-to TEXT        moves the time back until the page shows it
 //   fits                nothing is wider than a phone
 //   judged              axe-core finds nothing serious, in light and in dark
+//   inspect             once the page is live: it fits, passes axe-core, and has no element from users' markup
+//   inspect-tabs        opens and inspects every page of the side bar's tabs
+//   absent TEXT         the page does not contain it, not even hidden
+//   choose OPTION       selects an option in the page's first drop-down list
+//   log-in LINK         logs in as another user
 //   picture NAME        saves a screenshot in FOLDER
 import { createRequire } from "node:module";
 import { readFileSync } from "node:fs";
@@ -27,11 +33,11 @@ const browser = await chromium.launch({
   executablePath,
   args: ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
 });
-// Bypass the page's CSP so that axe-core can be injected.
-const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, bypassCSP: true });
+const context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
 const page = await context.newPage();
 const mistakes = [];
 page.on("pageerror", (error) => mistakes.push(error.message));
+page.on("console", (message) => { if (message.text().includes("Content Security Policy")) mistakes.push(message.text()); });
 
 const commands = {
   see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(patience),
@@ -46,6 +52,7 @@ const commands = {
   press: (key) => page.keyboard.press(key),
   click: (label) => page.getByRole("button", { name: label }).first().click(patience),
   "click-link": (text) => page.getByRole("link", { name: text }).first().click(patience),
+  follow: (selector) => page.locator(selector).first().click(patience),
   at: (path) => page.waitForURL((url) => url.pathname + url.search === path, patience),
   type: (text) => page.keyboard.type(text),
   async "back-to"(text) {
@@ -67,15 +74,40 @@ const commands = {
   },
   async judged() {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-    for (const colorScheme of ["dark", "light"]) {
+    if (!await page.evaluate(() => "axe" in window)) await page.evaluate(axe);
+    // Only colors differ between the two schemes.
+    for (const [colorScheme, options] of [["dark", { runOnly: ["color-contrast", "link-in-text-block"] }], ["light", {}]]) {
       await page.emulateMedia({ colorScheme });
-      await page.evaluate(axe);
-      const { violations } = await page.evaluate(() => window.axe.run());
+      const violations = await page.evaluate(
+        async (options) => (await window.axe.run({ ...options, resultTypes: ["violations"] })).violations, options);
       const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
       if (serious.length > 0) {
         throw new Error(`${colorScheme}: ${serious.map(({ id, nodes }) => `${id} at ${nodes[0].html.slice(0, 200)}`).join("; ")}`);
       }
     }
+  },
+  async inspect() {
+    await page.locator("#moment *").first().waitFor({ ...patience, state: "attached" });
+    if (await page.locator("x-injected, [x-injected]").count() > 0) throw new Error("a user's text became markup");
+    await commands.fits();
+    await commands.judged();
+  },
+  async "inspect-tabs"() {
+    const paths = await page.locator("#tabs a").evaluateAll((links) => links.map((one) => one.pathname));
+    if (paths.length === 0) throw new Error("the page has no tabs");
+    for (const path of paths) {
+      await commands.open(path);
+      await commands.inspect().catch((error) => { throw new Error(`${path}: ${error.message}`); });
+    }
+  },
+  async absent(text) {
+    if ((await page.content()).includes(text)) throw new Error("the page contains it");
+  },
+  choose: (option) => page.locator("main select").first().selectOption(option, patience),
+  async "log-in"(address) {
+    await page.goto("about:blank");
+    await page.goto(address);
+    await commands.find("#state:text-is('live')");
   },
   picture: (name) => page.screenshot({ path: `${folder}/${name}.png` }),
 };

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
@@ -11,6 +12,7 @@ using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
+using ControlPlane.Dashboard.Objects;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Hosting;
 using ControlPlane.Security;
@@ -36,6 +38,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     {
         ["Pod"] = Container,
         ["Node"] = "",
+        ["Service"] = "ports: [{port: 80}]",
         ["Deployment"] = Selected,
         ["StatefulSet"] = Selected,
         ["ReplicaSet"] = Selected,
@@ -80,7 +83,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         string[] covered = ["/live", "/log", "/do", "/shell", "/manifests"];
         var routes = ((IEndpointRouteBuilder)_app).DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => ((RouteEndpoint)endpoint).RoutePattern.RawText!)
-            .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/login", "/logout"])
+            .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/k/{**kind}", "/login", "/logout"])
             .Where(route => !Path.HasExtension(route) && route != "/tools/{asset}");
         Assert.Equal(covered.Order(), routes.Order());
     }
@@ -156,6 +159,65 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         var buffer = new byte[4096];
         var count = (await shell.ReceiveAsync(buffer, default)).Count;
         Assert.Contains("cannot create resource \"pods/exec\"", Encoding.UTF8.GetString(buffer, 0, count));
+    }
+
+    [Fact]
+    public async Task Every_kind_has_a_list_that_shows_only_what_the_user_may_list()
+    {
+        var (mine, theirs) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        foreach (var kind in (string[])["Pod", "Service"])
+        {
+            await CreateAsync(kind, theirs, "kept-hidden");
+            await CreateAsync(kind, mine, "kept-visible");
+        }
+
+        await server.Host.Client.CreateAsync(
+            Secret.Resource, mine, """{"metadata":{"name":"kept-hidden"}}"""u8.ToArray(), WriteQuery.Default, default);
+        await server.BindAsync(mine, mine, "ClusterRole", "view");
+        using var browser = LogIn(mine);
+        using var administrator = LogIn("root", Caller.Masters);
+        foreach (var kind in (string[])["pods", "services", "secrets"])
+        {
+            await ReadPageAsync(administrator, $"/k/core/{kind}?q=kept", $"/{kind}/{mine}/kept-");
+        }
+
+        foreach (var kind in new ObjectCatalog(server.Host.Kinds).Listable)
+        {
+            var address = ObjectAddresses.Of(kind);
+            await ReadPageAsync(administrator, address, kind.Kind.ApiVersion);
+            var page = await ReadPageAsync(browser, address, kind.Plural is "pods" or "services" ? "kept-visible" : "");
+            Assert.DoesNotContain("kept-hidden", page);
+            if (kind.Plural is "secrets" or "nodes") Assert.Contains("You do not have permission", page);
+        }
+
+        var found = await ReadPageAsync(browser, "/?q=kept", "service/kept-visible");
+        var foreign = await ReadPageAsync(browser, $"/k/core/services?ns={theirs}", "You do not have permission");
+        Assert.DoesNotContain("kept-hidden", found + foreign);
+    }
+
+    [Fact]
+    public async Task An_open_list_gains_new_objects_and_loses_them_when_the_permission_is_withdrawn()
+    {
+        var space = await server.NewNamespaceAsync();
+        var binding = await server.BindAsync(space, space, "ClusterRole", "view");
+        using var browser = LogIn(space);
+        using var live = new StreamReader(await browser.GetStreamAsync($"/live?at=/k/core/services?ns={space}"));
+        await CreateAsync("Service", space, "arrived");
+        await ReadUntilAsync(live, "arrived");
+        await server.SendAsync("DELETE", binding);
+        await ReadUntilAsync(live, "You do not have permission to list Services");
+    }
+
+    [Fact]
+    public async Task Usage_is_shown_only_to_a_user_who_may_list_metrics()
+    {
+        var space = await server.NewNamespaceAsync();
+        await server.GrantAsync(space, null, "apiGroups: [''], resources: [nodes], verbs: [get, list]");
+        var address = ObjectAddresses.Of((await CreateAsync("Node", space, space)).Key);
+        using var browser = LogIn(space);
+        using var administrator = LogIn("root", Caller.Masters);
+        await ReadPageAsync(administrator, address, "No metrics");
+        Assert.DoesNotContain("No metrics", await ReadPageAsync(browser, address, "To see usage"));
     }
 
     [Fact]

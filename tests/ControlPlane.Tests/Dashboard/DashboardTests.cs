@@ -95,6 +95,8 @@ public sealed class DashboardTests
     [Theory]
     [InlineData("/", "see the whole map", 300)]
     [InlineData("/nodes", "n300", 301)]
+    [InlineData("/k/core/nodes?page=99", "301 of 301", 0)]
+    [InlineData("/packing", "on 301 nodes", 0)]
     [InlineData("/o/core/nodes/n1", "4 pods: pending", 0)]
     public async Task Many_nodes_and_identical_pods_render_compactly(string address, string wanted, int cellCount)
     {
@@ -174,6 +176,8 @@ public sealed class DashboardTests
     [InlineData("/o/core/pods/ns")]
     [InlineData("/o/apps/pods/ns/p")]
     [InlineData("/o/core/nodes/a/b")]
+    [InlineData("/k/core/bindings")]
+    [InlineData("/k/apps/pods")]
     public async Task An_invalid_object_URL_returns_404(string address)
     {
         await using var dashboard = await TestDashboard.StartAsync();

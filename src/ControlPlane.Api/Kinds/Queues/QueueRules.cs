@@ -77,7 +77,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
     [
         Cell.Name(document),
         Cell.OrNone(document.Text("spec", "parent")),
-        Cell.OrNone(document.Text("spec", "tier")),
+        document.TextOrNull("spec", "tier") ?? (document.Text("spec", "parent") == "" ? "standard" : "<inherited>"),
         document.Number("spec", "weight") ?? 1,
         Cell.OrNone(document.Text("status", "share")),
         Cell.OrNone(document.Text("status", "entitlement")),

@@ -1,0 +1,82 @@
+using System.Collections.Immutable;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Dashboard.Objects;
+using ControlPlane.Dashboard.Pages;
+
+namespace ControlPlane.Dashboard.Live;
+
+/// <summary>
+/// Keeps one open page's <see cref="ObjectCatalog"/> current. It polls the local store, so that its kinds cost
+/// neither memory nor CPU while no page shows them. Not thread-safe.
+/// </summary>
+internal sealed class CatalogReader(DashboardSources sources, IDashboardUser user, TimeProvider time)
+{
+    // Lists are read again no sooner than this multiple of their read time, within the bounds below.
+    private const int CooldownFactor = 100;
+    private const double IntervalSecondsMin = 0.9, IntervalSecondsMax = 4;
+
+    private ObjectCatalog? _catalog;
+    private DateTimeOffset _dueAt;
+
+    /// <param name="revision">The revision to read at, or null for the latest.</param>
+    /// <returns>The same instance until something changes.</returns>
+    public async Task<ObjectCatalog> ReadAsync(PageView view, long? revision, CancellationToken cancellationToken)
+    {
+        var start = time.GetUtcNow();
+        if (_catalog is not null && start < _dueAt) return _catalog;
+        var last = _catalog ?? view.Catalog;
+        var next = new ObjectCatalog(sources.Kinds());
+        var lists = ImmutableDictionary.CreateBuilder<ResourceDescriptor, IReadOnlyList<ResourceObject>>();
+        var (kinds, place) = ScopeOf(view, next);
+        foreach (var kind in kinds.Where(kind => !ObjectCatalog.IsFromSnapshot(kind)))
+        {
+            var old = last.Lists.GetValueOrDefault(kind);
+            var items = old ?? [];
+            try
+            {
+                var query = new ListQuery(kind.IsNamespaced ? place : null)
+                {
+                    AtRevision = revision ?? sources.Revisions().Newest,
+                };
+                items = (await sources.Client.ListAsync(kind, query, cancellationToken)).Items;
+            }
+            catch (ApiException)
+            {
+                // The revision was compacted, or the kind was just removed. Keep what the page shows.
+            }
+
+            List<ResourceObject> visible = [.. items.GroupBy(item => item.Namespace)
+                .Where(group => user.May(new("list", kind, group.Key))).SelectMany(group => group)];
+            lists[kind] = old is not null && old.Select(VersionOf).SequenceEqual(visible.Select(VersionOf))
+                ? old : visible;
+        }
+
+        var now = time.GetUtcNow();
+        _dueAt = now + Saturating.Seconds(
+            Math.Clamp(CooldownFactor * (now - start).TotalSeconds, IntervalSecondsMin, IntervalSecondsMax));
+        var isSame = ReferenceEquals(next.Kinds, last.Kinds) && lists.Count == last.Lists.Count
+            && lists.All(list => ReferenceEquals(list.Value, last.Lists.GetValueOrDefault(list.Key)));
+        return _catalog = isSame ? last : next with { Lists = lists.ToImmutable() };
+    }
+
+    private static (string, long) VersionOf(ResourceObject item) => (item.Uid, item.ResourceVersion);
+
+    private static (IEnumerable<ResourceDescriptor> Kinds, string? Namespace) ScopeOf(
+        PageView view, ObjectCatalog catalog) => view switch
+        {
+            { Filter.Length: > 0 } => (catalog.Listable, null),
+            { Listing: { } listing } => ([listing.Kind], view.Namespace),
+            { About: { } key } when key.Resource == Node.Resource => ([], null),
+            { About: { } key } when key.Namespace is not null || key.Resource == Namespace.Resource =>
+                (catalog.Listable.Where(kind => kind.IsNamespaced), key.Namespace ?? key.Name),
+            { About: not null } => (catalog.Listable, null),
+            { Tab: "Resources" } => (catalog.Listable, view.Namespace),
+            _ => ([], null),
+        };
+}
