@@ -7,6 +7,7 @@
 //   dotnet run watch-pods.cs -- .controlplane/pki/ca.crt https://127.0.0.1:6443 [NAMESPACE]
 using System.Net;
 using System.Net.Security;
+using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http.Connections;
@@ -68,8 +69,15 @@ async Task WatchAsync(string server)
         .WithUrl($"{server}/hubs/watch", HttpTransportType.WebSockets, options =>
         {
             options.AccessTokenProvider = () => Task.FromResult<string?>(token);
-            // The WebSocket also connects through this handler.
             options.HttpMessageHandlerFactory = _ => handler;
+            // The default WebSocket would not use the handler, and so would not trust the CA.
+            options.WebSocketFactory = async (context, cancellationToken) =>
+            {
+                var socket = new ClientWebSocket();
+                socket.Options.SetRequestHeader("Authorization", $"Bearer {token}");
+                await socket.ConnectAsync(context.Uri, new HttpMessageInvoker(handler), cancellationToken);
+                return socket;
+            };
         })
         .Build();
     await connection.StartAsync();

@@ -49,6 +49,8 @@ internal static class PluginProblems
                 setAside.Count == 1 ? "has set an object aside" : $"has set {setAside.Count} objects aside",
                 "Reconciling them fails, and is retried with back-off. Other objects are not affected.",
                 string.Join('\n', setAside.Take(ObjectsShownMax))),
+            // The leader clears failingSince once a run has lasted long enough.
+            _ when isFailing => New(ProblemRank.Waiting, "has restarted after a crash", "It is running again.", error),
             _ => null,
         };
 

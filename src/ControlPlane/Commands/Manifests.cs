@@ -154,6 +154,21 @@ internal static class Manifests
                     : "write name: NAME below it, with a space after the colon");
         }
 
+        // Applying overwrites the namespace and the annotations, so the server would never see a wrong type there.
+        foreach (var field in (ReadOnlySpan<string>)["name", "namespace", "annotations"])
+        {
+            var isMap = field == "annotations";
+            if (body["metadata"]?[field] is not { } value
+                || value.GetValueKind() == (isMap ? JsonValueKind.Object : JsonValueKind.String))
+            {
+                continue;
+            }
+
+            throw new ManifestException(document.File, document.Locate($"metadata.{field}")?.Line ?? document.Line, 0,
+                $"metadata.{field} is {Excerpt.Of(value.ToJsonString(), 60)}, not {(isMap ? "a map" : "a string")}",
+                isMap ? "write KEY: VALUE pairs below it" : "write it as a string in quotes");
+        }
+
         manifests.Add(new(body, document));
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
@@ -62,7 +63,7 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
     {
         try
         {
-            var manifests = Manifests.Parse(content.Span, "line");
+            var manifests = Manifests.Parse(WithoutFence(content.Span), "line");
             return manifests.Count switch
             {
                 0 => throw ApiErrors.BadRequest("the YAML has no objects; an object begins with apiVersion: and kind:"),
@@ -75,6 +76,16 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
         {
             throw ApiErrors.BadRequest(WithLine(malformed.Message));
         }
+    }
+
+    // YAML that is copied from a chat or a README often includes its Markdown fence. Line numbers stay the same.
+    private static ReadOnlySpan<byte> WithoutFence(ReadOnlySpan<byte> content)
+    {
+        var trimmed = content[Ascii.Trim(content)];
+        if (!trimmed.StartsWith("```"u8) || !trimmed.EndsWith("\n```"u8)) return content;
+        var start = content.IndexOf("```"u8);
+        var body = content[start..(content.LastIndexOf("\n```"u8) + 1)];
+        return (byte[])[.. content[..start], .. body[body.IndexOf((byte)'\n')..]];
     }
 
     // Messages start with FILE:LINE:COLUMN, and pasted text has no file.

@@ -41,6 +41,8 @@ public sealed class ManifestsTests
     [InlineData("apiVersion: v1\nkind: Pod\nmetadata:\n  name:\u00a0x\n", "replace the no-break space")]
     [InlineData("metadata:\n  name: x\nkind: Job\n", "standard input:1: apiVersion is missing or not a string; add it")]
     [InlineData("apiVersion: v1\nkind: 5\n", "standard input:2: kind is missing or not a string")]
+    [InlineData("apiVersion: v1\nkind: Pod\nmetadata:\n  namespace: 2024\n", ":4: metadata.namespace is 2024, not a")]
+    [InlineData("apiVersion: v1\nkind: Pod\nmetadata: {annotations: [a]}\n", "annotations is [\"a\"], not a map")]
     [InlineData("- a\n", "standard input:1: not an object")]
     [InlineData("apiVersion: v1\nkind: List\nitems: [5]\n", "an item of the list is not an object")]
     public async Task Missing_required_fields_are_reported(string yaml, string expected)

@@ -116,6 +116,7 @@ public sealed partial class DashboardPermissionTests
     [Theory]
     [InlineData("apply", "# nothing", 400, "no objects")]
     [InlineData("apply", "a: b\n c: [", 400, "line 2")]
+    [InlineData("apply", "\n```yaml\r\nkind: Pod\r\n```\r\n", 400, "line 3: apiVersion is missing")]
     [InlineData("apply", "kind: Pod", 400, "apiVersion is missing")]
     [InlineData("", Settings, 400, "use preview or apply")]
     [InlineData("apply", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\ndatta: {}", 200, "line 4: ")]

@@ -6,6 +6,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.PluginHosting;
 using ControlPlane.Tests.ApiServer.Writes;
 using Microsoft.Extensions.Time.Testing;
 
@@ -118,11 +119,24 @@ public sealed class ProblemKindsTests
     [InlineData("state: Running, errors: 3, lastError: old", null)]
     [InlineData("state: Starting", null)]
     [InlineData("state: Starting, failingSince: '2026-01-01T00:00:00Z'", "is crash-looping")]
+    [InlineData("state: Running, failingSince: '2026-01-01T00:00:00Z'", "has restarted after a crash")]
     [InlineData("state: Waiting", "is crash-looping")]
     [InlineData("state: Failed", "cannot start")]
     [InlineData("state: Running, setAside: ['Website ns/a: boom']", "has set an object aside")]
     public void A_plugin_is_a_problem_while_it_fails(string state, string? symptom) =>
         Assert.Equal(symptom, PluginProblems.Of(default, "p", TestPipeline.Parse(state))?.What);
+
+    [Fact]
+    public void A_plugin_problem_is_read_from_the_state_that_the_leader_writes()
+    {
+        var began = DateTimeOffset.UnixEpoch.AddYears(56);
+        var state = new PluginState("Waiting", began.AddHours(1), LastError: "boom") { FailingSince = began };
+        Add("Secret", "kube-system/plugin.p", $"type: {PluginArchive.HeadType}",
+            $"labels: {{{PluginArchive.Label}: p}}, "
+                + $"annotations: {state.ToPatch().Object("metadata", "annotations")!.ToJsonString()}");
+        var problem = Assert.Single(Cluster.Problems);
+        Assert.Equal(("p", "boom", began), (problem.Plugin, problem.Output, problem.Since));
+    }
 
     [Fact]
     public void A_custom_object_dates_from_its_condition_and_needs_no_message()
