@@ -1,5 +1,4 @@
 using System.Text;
-using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Backends;
 
 namespace ControlPlane.Conformance;
