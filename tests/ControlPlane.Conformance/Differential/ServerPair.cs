@@ -38,6 +38,15 @@ internal sealed class ServerPair : IAsyncDisposable
         return _launch ??= LaunchAsync(apiServer);
     }
 
+    /// <summary>Writes a kubeconfig for kube-apiserver, and returns its path.</summary>
+    public string WriteRealKubeConfig()
+    {
+        var ours = File.ReadAllText(_scratch["s/kubeconfig"]);
+        Assert.Contains($":{_ports[1]}", ours);
+        File.WriteAllText(_scratch["real.kubeconfig"], ours.Replace($":{_ports[1]}", $":{_ports[0]}"));
+        return _scratch["real.kubeconfig"];
+    }
+
     public static ResourceDescriptor ResourceOf(JsonObject document) =>
         KindTable.Served.Get(GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind")));
 

@@ -1,0 +1,59 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Conformance;
+
+/// <summary>Runs <c>samples/database.cs</c> on the servers, and kills the leader during a call.</summary>
+public sealed class DatabaseSampleTests
+{
+    [Fact]
+    public void The_sample_has_fewer_than_100_lines() =>
+        Assert.InRange(File.ReadAllLines(DatabaseScenario.Source).Length, 1, 99);
+
+    [SlowFact(budgetSeconds: 400)]
+    public Task Calls_survive_the_restart_of_a_single_server() => RunAsync(serverCount: 1);
+
+    [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
+    public Task Calls_survive_the_loss_of_the_leader_of_three() => RunAsync(serverCount: 3);
+
+    private static async Task RunAsync(int serverCount)
+    {
+        using var scratch = new Scratch();
+        await using var scenario = new DatabaseScenario();
+        var service = await scenario.StartServiceAsync();
+        await using var group = await ServerGroup.StartAsync(scratch, serverCount);
+        File.Copy(DatabaseScenario.Source, scratch["database.cs"]);
+        await CommandAsync("plugin", "add", "database.cs", "--env", $"DATABASE_SERVICE={service}");
+        await Eventually.BecomesAsync(
+            () => CommandAsync("plugin", "list"), list => list.Contains("waiting for the CRD"), JsonCluster.Timeout);
+
+        var leader = await group.LeaderAsync(JsonCluster.Timeout);
+        using var cluster = new JsonCluster(group.KubeConfig((leader + 1) % serverCount));
+        await scenario.RunAsync(cluster, async () =>
+        {
+            Assert.Equal(leader, await group.LeaderAsync(JsonCluster.Timeout));
+            await group.KillAsync(leader);
+            if (serverCount == 1)
+            {
+                group.Start(leader);
+                await group.Server(leader).WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+            }
+            else await group.LeaderAsync(JsonCluster.Timeout);
+        });
+
+        var rejection = await Assert.ThrowsAsync<ApiException>(
+            () => cluster.PatchAsync($"{DatabaseScenario.Databases}/first", "spec: {sizeGb: 5}"));
+        Assert.Contains("spec.sizeGb: cannot shrink below 10", rejection.Message);
+        await cluster.PatchAsync($"{DatabaseScenario.Databases}/first", "spec: {sizeGb: 20}");
+
+        async Task<string> CommandAsync(params string[] arguments)
+        {
+            var result = await BinaryProcess.RunAsync(
+                BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
+                [.. arguments, "--kubeconfig", group.KubeConfig(0)], 2 * JsonCluster.Timeout);
+            Assert.True(result.ExitCode == 0, result.ToString());
+            return result.Output;
+        }
+    }
+}
