@@ -70,6 +70,9 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
     private static JsonObject Wanted(JsonObject document)
     {
         document.Remove("status");
+
+        // The scheduler's binding is not a change that can be reverted.
+        if (document.Text("kind") == "Pod") document.Object("spec")?.Remove("nodeName");
         var metadata = document.Metadata();
         metadata.Remove("resourceVersion");
         metadata.Remove("generation");
