@@ -6,8 +6,11 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Dashboard.Pages;
 using ControlPlane.PluginHosting;
 using ControlPlane.Tests.ApiServer.Writes;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Dashboard;
@@ -165,6 +168,20 @@ public sealed class ProblemKindsTests
         Assert.Equal(
             [("report", false), ("down", false), ("cpu-2", true), ("cpu-8", false)],
             Cluster.Problems.Select(problem => (problem.About.Name, problem.WaitsForCapacity)));
+    }
+
+    [Fact]
+    public async Task The_overview_lists_further_problems_and_waiting_pods_below_its_ten_cards()
+    {
+        Add("Node", "n", "status: {conditions: [{type: Ready, status: 'True'}]}");
+        Add("Pod", "dev/queued",
+            "status: {conditions: [{type: PodScheduled, status: 'False', message: 1 Insufficient <b>}]}");
+        for (var i = 10; i < 62; i++) Add("Service", $"ns/s{i}", "spec: {selector: {app: none}}");
+        await using var services = new ServiceCollection().BuildServiceProvider();
+        var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
+            new("troubles", typeof(ProblemList)), Cluster, PageView.Find("/", KindTable.Served)!);
+        Assert.Equal(10, html.AsSpan().Count("<article"));
+        Assert.Matches("(?s)52 problems.*service/s59.*And 2 more.*Waiting for capacity.*pod/queued.*&lt;b&gt;", html);
     }
 
     [Fact]

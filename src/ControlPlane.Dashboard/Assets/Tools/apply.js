@@ -70,7 +70,7 @@ async function send(action) {
     const counts = Object.entries(wording)
       .map(([outcome, words]) => [objects.filter(one => one.outcome === outcome).length, words[tense]])
       .filter(([count]) => count > 0).map(parts => parts.join(' ')).join(', ');
-    if (isRejected) setStatus(`${counts}. Correct the YAML and preview it again.`, 'bad');
+    if (isRejected) setStatus(`${counts}. Resolve the errors, then preview again.`, 'bad');
     else setStatus(isPreview ? `${counts}. Nothing is stored yet.` : `Applied: ${counts}.`, isPreview ? '' : 'fine');
     const rejectedFirst = objects.toSorted((one, other) => (other.outcome === 'rejected') - (one.outcome === 'rejected'));
     results.append(...rejectedFirst.map(one => resultOf(one, tense)));
@@ -99,6 +99,7 @@ async function load(list) {
   invalidate();
   try {
     editor.value = (await Promise.all([...list].map(textOf))).join('\n---\n');
+    editor.scrollTo(0, 0);
   } catch (error) {
     return setStatus(error.message, 'bad');
   }
