@@ -121,7 +121,7 @@ public sealed partial class DashboardPermissionTests
     [InlineData("", Settings, 400, "use preview or apply")]
     [InlineData("apply", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\ndatta: {}", 200, "line 4: ")]
     [InlineData("apply", "{apiVersion: v1, kind: Binding, metadata: {name: x}}", 200, "cannot be applied")]
-    [InlineData("apply", "{apiVersion: v1, kind: ConfigMap, metadata: {name: [x]}}", 200, "rejected")]
+    [InlineData("apply", "{apiVersion: v1, kind: ConfigMap, metadata: {name: [x]}}", 400, "not a string")]
     [InlineData("apply", "{apiVersion: v1, kind: ConfigMap, metadata: {name: a/b}}", 200, "rejected")]
     [InlineData("preview", "{apiVersion: v1, kind: Cat, metadata: {name: x}}", 200, "does not recognize the kind")]
     public async Task Invalid_YAML_is_rejected_with_its_cause(string action, string yaml, int code, string message)
