@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
@@ -14,7 +13,7 @@ namespace ControlPlane.Plugin;
 /// Keeps a stream open to every server, receives admission reviews on it and posts the responses (ADR 96). Does
 /// nothing if the plug-in has no defaulter or validator.
 /// </summary>
-internal sealed partial class AdmissionClient : IAsyncDisposable
+internal sealed class AdmissionClient : IAsyncDisposable
 {
     internal const string Route = "/controlplane/v1/plugin-reviews";
 
@@ -47,8 +46,7 @@ internal sealed partial class AdmissionClient : IAsyncDisposable
         (_assembly, _connection, _client, _output) = (assembly, connection, new(connection), output);
         _handlers = AdmissionHandlers.Of(assembly);
         _name = Environment.GetEnvironmentVariable(PluginProtocol.HostVariable) is { Length: > 0 } hosted ? hosted
-            : NotInName().Replace(assembly.GetName().Name!.ToLowerInvariant(), "-").Trim('-')
-                + PluginProtocol.DevelopmentSuffix;
+            : PluginRunner.NameOf(assembly) + PluginProtocol.DevelopmentSuffix;
         _running = Task.Run(() => RunAsync(_stop.Token));
     }
 
@@ -93,7 +91,8 @@ internal sealed partial class AdmissionClient : IAsyncDisposable
                     if (!handlers.IsEmpty) _output.WriteLine($"admission is active for {kinds}");
                 }
             }
-            catch (Exception error) when (error is ServerUnreachableException or OperationCanceledException)
+            catch (Exception error) when (error
+                is ServerUnreachableException or OperationCanceledException or ApiException { Status.Code: 429 or 503 })
             {
                 await PauseAsync(ReconnectDelay, untilReload.Token);
                 continue;
@@ -232,7 +231,4 @@ internal sealed partial class AdmissionClient : IAsyncDisposable
     // Completes normally when canceled.
     private static Task PauseAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         Task.Delay(delay, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
-
-    [GeneratedRegex("[^a-z0-9]+")]
-    private static partial Regex NotInName();
 }

@@ -1,8 +1,8 @@
 using System.Reflection;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Control;
 using ControlPlane.Api.Records;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers;
 
 namespace ControlPlane.Plugin;
 
@@ -28,16 +28,8 @@ internal static class DeclarationWriter
     /// <exception cref="ArgumentException">The plug-in is invalid.</exception>
     public static JsonObject Of(Assembly assembly)
     {
-        var interests =
-            (from type in assembly.GetTypes()
-             where type.GetConstructor(Type.EmptyTypes) is not null && !type.IsAbstract
-             from contract in type.GetInterfaces()
-             where contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IReconciler<>)
-             select (Interest)typeof(DeclarationWriter)
-                 .GetMethod(nameof(InterestOf), BindingFlags.NonPublic | BindingFlags.Static)!
-                 .MakeGenericMethod(contract.GenericTypeArguments[0], type)
-                 .Invoke(null, BindingFlags.DoNotWrapExceptions, null, null, null)!).ToList();
-        if (interests.Count == 0)
+        var interests = ReconcilerSet.Of(assembly).Interests;
+        if (interests.IsEmpty)
         {
             throw new ArgumentException("the plug-in has no reconciler: write a class that implements IReconciler<T>"
                 + " and has a parameterless constructor");
@@ -68,8 +60,4 @@ internal static class DeclarationWriter
                 ["resource"] = resource.Plural,
             }),
     ];
-
-    private static Interest InterestOf<T, TReconciler>()
-        where T : class, IResource<T>
-        where TReconciler : IReconciler<T> => TReconciler.Interest;
 }

@@ -21,9 +21,14 @@ internal sealed partial class PluginRunner(Assembly assembly, IResourceClient cl
 
     private static readonly TimeSpan ServerRetryDelay = TimeSpan.FromSeconds(1);
 
-    // The name that `plugin add` derives too, so that both find the same finalizers, results and definitions.
-    private readonly string _name = Variable(PluginProtocol.HostVariable)
-        ?? PluginContext.SlugOf(WordBoundary().Replace(assembly.GetName().Name!, "-"));
+    private readonly string _name = Variable(PluginProtocol.HostVariable) ?? NameOf(assembly);
+
+    /// <summary>
+    /// Returns the name that <c>plugin add</c> derives too, so that both find the same finalizers, results and
+    /// definitions.
+    /// </summary>
+    public static string NameOf(Assembly assembly) =>
+        PluginContext.SlugOf(WordBoundary().Replace(assembly.GetName().Name!, "-"));
 
     /// <summary>Runs until canceled, and then completes normally.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)

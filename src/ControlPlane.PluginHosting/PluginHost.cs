@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
+using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
@@ -26,6 +27,7 @@ internal sealed record PluginHostOptions(
 internal sealed class PluginHost : IController
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly ControllerContext _context;
     private readonly PluginHostOptions _options;
@@ -36,6 +38,7 @@ internal sealed class PluginHost : IController
 
     // Plug-ins may have been removed under another leader, so a term starts with pruning.
     private bool _needsPruning = true;
+    private long? _orphansSeenAt;
 
     public PluginHost(ControllerContext context, PluginHostOptions options)
     {
@@ -60,7 +63,7 @@ internal sealed class PluginHost : IController
             {
                 var isDone = await SyncAsync(cancellationToken);
                 if (isDone) await _changes.Reader.ReadAsync(cancellationToken);
-                else await Task.Delay(RetryInterval, _context.Time, cancellationToken);
+                else await Task.Delay(PollInterval, _context.Time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -73,7 +76,7 @@ internal sealed class PluginHost : IController
         }
     }
 
-    /// <returns>False if the clean-up failed and must be retried.</returns>
+    /// <returns>False if the clean-up is incomplete.</returns>
     private async Task<bool> SyncAsync(CancellationToken cancellationToken)
     {
         var secrets = _secrets.Cache.InNamespace(PluginArchive.Namespace).ToList();
@@ -99,29 +102,45 @@ internal sealed class PluginHost : IController
 
         try
         {
-            // The last flush of a removed plug-in's log comes after the command has deleted its Secrets.
-            foreach (var secret in secrets)
+            if (_needsPruning)
             {
-                if (secret.As<Secret>() is { Type: PluginLogSegment.SecretType, Metadata.Labels: { } labels }
-                    && labels.TryGetValue(PluginArchive.Label, out var plugin) && !wanted.ContainsKey(plugin))
-                {
-                    await PluginArchive.DeleteIfPresentAsync(_context.Client, secret.Key, cancellationToken);
-                }
+                var declared = wanted.Where(pair => pair.Value.Archive.Current.Declaration is not null);
+                await PluginGrants.PruneAsync(
+                    _context.Client, declared.Select(pair => pair.Key).ToHashSet(), cancellationToken);
+                _needsPruning = false;
             }
 
-            if (!_needsPruning) return true;
-            var declared = wanted.Where(pair => pair.Value.Archive.Current.Declaration is not null);
-            await PluginGrants.PruneAsync(
-                _context.Client, declared.Select(pair => pair.Key).ToHashSet(), cancellationToken);
-            _needsPruning = false;
-            return true;
+            // The last flush of a removed plug-in's log can come after the command has deleted its Secrets.
+            return await DeleteOrphansAsync([.. secrets.Where(secret =>
+                secret.As<Secret>() is { Type: PluginLogSegment.SecretType, Metadata.Labels: { } labels }
+                && labels.TryGetValue(PluginArchive.Label, out var plugin) && !wanted.ContainsKey(plugin))],
+                cancellationToken);
         }
         catch (Exception problem) when (!cancellationToken.IsCancellationRequested)
         {
             // This must not stop the plug-ins or the controllers.
             _context.Logger.LogWarning("cannot clean up after removed plug-ins, retrying in {Seconds} s: {Reason}",
                 RetryInterval.TotalSeconds, problem.Message);
+            await Task.Delay(RetryInterval, _context.Time, cancellationToken);
             return false;
         }
+    }
+
+    // Waits first, because `plugin remove` of an earlier release fails if a Secret that it has listed is gone.
+    private async Task<bool> DeleteOrphansAsync(List<ResourceObject> orphans, CancellationToken cancellationToken)
+    {
+        if (orphans.Count > 0
+            && _context.Time.GetElapsedTime(_orphansSeenAt ??= _context.Time.GetTimestamp()) < RetryInterval)
+        {
+            return false;
+        }
+
+        foreach (var orphan in orphans)
+        {
+            await PluginArchive.DeleteIfPresentAsync(_context.Client, orphan.Key, cancellationToken);
+        }
+
+        _orphansSeenAt = null;
+        return true;
     }
 }

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Patches;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Yaml;
@@ -115,8 +116,7 @@ internal sealed class PluginInstance
         var process = new PluginProcess(
             name, start, _log, state => _state = state with { User = place }, _context.Time, _context.Logger);
         using var running = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var refreshing =
-            account is null ? Task.CompletedTask : RefreshAsync(sandbox, account.Metadata.Uid, running.Token);
+        var refreshing = account is null ? Task.CompletedTask : RefreshAsync(sandbox, account, running.Token);
         try
         {
             await process.RunAsync(cancellationToken);
@@ -129,19 +129,21 @@ internal sealed class PluginInstance
     }
 
     // The plug-in reads the token file for each request.
-    private async Task RefreshAsync(PluginSandbox sandbox, string accountUid, CancellationToken cancellationToken)
+    private async Task RefreshAsync(PluginSandbox sandbox, ServiceAccount account, CancellationToken cancellationToken)
     {
-        var issuedAt = _context.Time.GetUtcNow();
+        var (issuedFor, issuedAt) = (account.Metadata.Uid, _context.Time.GetUtcNow());
         while (await PauseAsync(RefreshInterval, cancellationToken))
         {
-            await TryAsync("token", async () =>
+            // A broken webhook can reject or delay these writes, and that must not let the token expire.
+            await TryAsync("account", async () => account = await PluginGrants.ApplyAsync(
+                _context.Client, _archive.Name, _archive.Current.Declaration!, cancellationToken), LogLevel.Warning);
+            var now = _context.Time.GetUtcNow();
+            if (account.Metadata.Uid == issuedFor && (now - issuedAt).Duration() < TokenLifetime / 3) continue;
+            await TryAsync("token", () =>
             {
-                var account = await PluginGrants.ApplyAsync(
-                    _context.Client, _archive.Name, _archive.Current.Declaration!, cancellationToken);
-                var now = _context.Time.GetUtcNow();
-                if (account.Metadata.Uid == accountUid && (now - issuedAt).Duration() < TokenLifetime / 3) return;
                 sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
-                (accountUid, issuedAt) = (account.Metadata.Uid, now);
+                (issuedFor, issuedAt) = (account.Metadata.Uid, now);
+                return Task.CompletedTask;
             }, LogLevel.Warning);
         }
     }
