@@ -112,7 +112,9 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
             "click used", "see of its CPU",
             "press /", "type drain node", "press Enter", "see would be pending", "press Escape",
             "open /queues", "see production", "see toobig", "find svg.line", "fits", "judged",
-            "press 5", "at /cluster", "see FailedScheduling", "see (this server)", "see cluster CA", "fits", "judged");
+            "press 5", "at /cluster", "see (this server)", "see cluster CA", "fits", "judged",
+            // The page has only the newest events, and crash loops keep adding more.
+            "press /", "type toobig", "see FailedScheduling");
 
         await kubectl.OkAsync("delete", "pod", "unknown");
         await browser.DoAsync("open /o/core/pods/default/unknown", "see This object does not exist",
