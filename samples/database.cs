@@ -32,7 +32,7 @@ public sealed class Databases : IReconciler<Database>, IFinalizer<Database>, IAd
     {
         // The call runs once per size. Its result is stored, encrypted, with the object.
         var size = $"{database.Spec.SizeGb}";
-        var plan = new Plan().Call("order", size, (key, canceled) => SendAsync(HttpMethod.Put, database, key, canceled));
+        var plan = new Plan().Call("order", size, (key, token) => SendAsync(HttpMethod.Put, database, key, token));
         var uri = world.CallResult("order", size);
         if (uri is not null)
         {
@@ -49,19 +49,19 @@ public sealed class Databases : IReconciler<Database>, IFinalizer<Database>, IAd
 
     // The object stays until this call has succeeded. The garbage collector deletes the Secret.
     public Plan Finalize(Database database, World world) =>
-        new Plan().Call("drop", "", (key, canceled) => SendAsync(HttpMethod.Delete, database, key, canceled));
+        new Plan().Call("drop", "", (key, token) => SendAsync(HttpMethod.Delete, database, key, token));
 
     // The UID names the database, so that Finalize finds it even if the result of the order was never stored.
     private static async Task<string> SendAsync(
-        HttpMethod method, Database database, string idempotencyKey, CancellationToken canceled)
+        HttpMethod method, Database database, string idempotencyKey, CancellationToken token)
     {
         var service = Environment.GetEnvironmentVariable("DATABASE_SERVICE")
             ?? throw new InvalidOperationException("set DATABASE_SERVICE to the URL of the database service");
         using var request = new HttpRequestMessage(method, $"{service}/databases/{database.Metadata.Uid}");
         request.Headers.Add("Idempotency-Key", idempotencyKey);
         if (method == HttpMethod.Put) request.Content = JsonContent.Create(database.Spec);
-        using var response = await Http.SendAsync(request, canceled);
+        using var response = await Http.SendAsync(request, token);
         if (method == HttpMethod.Delete && response.StatusCode == System.Net.HttpStatusCode.NotFound) return "absent";
-        return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(canceled);
+        return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(token);
     }
 }

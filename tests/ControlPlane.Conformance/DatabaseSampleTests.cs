@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
@@ -42,10 +41,13 @@ public sealed class DatabaseSampleTests
             else await group.LeaderAsync(JsonCluster.Timeout);
         });
 
-        var rejection = await Assert.ThrowsAsync<ApiException>(
-            () => cluster.PatchAsync($"{DatabaseScenario.Databases}/first", "spec: {sizeGb: 5}"));
-        Assert.Contains("spec.sizeGb: cannot shrink below 10", rejection.Message);
-        await cluster.PatchAsync($"{DatabaseScenario.Databases}/first", "spec: {sizeGb: 20}");
+        // Writes fail in another way until the new process has connected its validator.
+        const string First = $"{DatabaseScenario.Databases}/first";
+        var rejection = await Eventually.BecomesAsync(
+            () => JsonCluster.RejectionOfAsync(cluster.PatchAsync(First, "spec: {sizeGb: 5}")),
+            message => message?.Contains("failed calling webhook") != true, JsonCluster.Timeout);
+        Assert.Contains("spec.sizeGb: cannot shrink below 10", rejection);
+        await cluster.PatchAsync(First, "spec: {sizeGb: 20}");
 
         async Task<string> CommandAsync(params string[] arguments)
         {

@@ -46,7 +46,10 @@ internal sealed class DatabaseScenario : IAsyncDisposable
     public async Task RunAsync(JsonCluster cluster, Func<Task> kill)
     {
         var definition = await cluster.CreateAsync(Definitions, Repository.Read("samples/database-crd.yaml"));
-        await cluster.UntilAsync(Databases, list => list is not null);
+        // Wait until the kind is served and the plug-in's validator has connected.
+        await Eventually.BecomesAsync(
+            () => JsonCluster.RejectionOfAsync(CreateAsync(cluster, "probe", "?dryRun=All")),
+            rejection => rejection is null, JsonCluster.Timeout);
         var first = await CreateAsync(cluster, "first");
         await cluster.UntilAsync($"{Databases}/first", IsReady);
         var uri = await UriAsync(cluster, "first");
@@ -90,8 +93,8 @@ internal sealed class DatabaseScenario : IAsyncDisposable
     private static bool IsReady(JsonObject? database) =>
         database.Items("status", "conditions").Any(one => one.Text("type") == "Ready" && one.Text("status") == "True");
 
-    private static async Task<string> CreateAsync(JsonCluster cluster, string name) =>
-        (await cluster.CreateAsync(Databases, $$"""
+    private static async Task<string> CreateAsync(JsonCluster cluster, string name, string query = "") =>
+        (await cluster.CreateAsync(Databases + query, $$"""
             apiVersion: db.example.org/v1
             kind: Database
             metadata: {name: {{name}} }

@@ -39,6 +39,20 @@ internal sealed class JsonCluster(string kubeconfig) : IDisposable
     public Task<JsonObject?> UntilAsync(string path, Func<JsonObject?, bool> wanted) =>
         Eventually.BecomesAsync(() => FindAsync(path), wanted, Timeout);
 
+    /// <summary>Returns the message with which the server rejects a request, or null if it succeeds.</summary>
+    public static async Task<string?> RejectionOfAsync(Task request)
+    {
+        try
+        {
+            await request;
+            return null;
+        }
+        catch (ApiException rejection)
+        {
+            return rejection.Message;
+        }
+    }
+
     public void Dispose() => _connection.Dispose();
 
     private async Task<JsonObject> SendAsync(HttpMethod method, string path, string yaml, string type)

@@ -95,6 +95,17 @@ public sealed class AppliedChildrenTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_server_without_apply_gets_a_plain_create()
+    {
+        _rig.Api.Reject = (verb, key) =>
+            verb == "patch" && key == Child ? new(new(415, "UnsupportedMediaType", "no apply")) : null;
+        _rig.Create("site", """{"image":"a"}""");
+        await _rig.StartAsync(new Scripted(Reconcile));
+        await UntilImageAsync("a");
+        Assert.Equal(["scripted Update"], Managers);
+    }
+
+    [Fact]
     public async Task A_rejected_write_is_an_event_and_counts_as_an_error()
     {
         _rig.Api.Reject = (_, key) => key == Child ? ApiErrors.Forbidden(key.Resource, key.Name, "over quota") : null;
