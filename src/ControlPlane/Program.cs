@@ -1,5 +1,5 @@
-using ControlPlane.Client.Http;
 using ControlPlane.Cli;
+using ControlPlane.Client.Http;
 using ControlPlane.Commands;
 using ControlPlane.Hosting;
 

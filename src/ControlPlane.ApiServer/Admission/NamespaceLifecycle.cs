@@ -1,7 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;

@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Resources;
-using ObjectsByName =
-    System.Collections.Immutable.ImmutableSortedDictionary<string, ControlPlane.Api.Resources.ResourceObject>;
 using IndexBucket = System.Collections.Immutable.ImmutableSortedDictionary<
     ControlPlane.Api.Control.ObjectName, ControlPlane.Api.Resources.ResourceObject>;
+using ObjectsByName =
+    System.Collections.Immutable.ImmutableSortedDictionary<string, ControlPlane.Api.Resources.ResourceObject>;
 
 namespace ControlPlane.Client.Informers;
 

@@ -13,7 +13,6 @@ using ControlPlane.Etcd.Client;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Security;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.Replica.Hosting;
 using PkiDirectory = ControlPlane.Security.PkiDirectory;

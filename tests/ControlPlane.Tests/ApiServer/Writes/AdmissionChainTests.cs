@@ -6,7 +6,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
