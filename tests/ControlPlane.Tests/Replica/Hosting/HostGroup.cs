@@ -65,8 +65,10 @@ internal sealed class HostGroup : IAsyncDisposable
         Join = index < _initial.Count ? [] : _initial,
         JoinTimeout = TimeSpan.FromSeconds(2),
         PeerListen = _members[index].Address,
-        // Half the default, to keep election tests short. Still much longer than an iteration.
         Tick = TimeSpan.FromMilliseconds(25),
+        // One second, twice the default. Parallel tests delay the members, and a delay of one election timeout deposes
+        // the leader and makes running members appear unreachable.
+        ElectionTicks = 40,
         Logger = new LineLogger(line =>
         {
             lock (_notices) _notices.Add($"s{index}: {line}");
@@ -122,13 +124,7 @@ internal sealed class HostGroup : IAsyncDisposable
         Assert.True(outcome is MembershipOutcome.Done, outcome.ToString());
     }
 
-    /// <summary>
-    /// Raises the election timeout to one second. A leadership transfer must complete within it, and the default of
-    /// this class, 250 ms, is too short on a busy host.
-    /// </summary>
-    public static ReplicaOptions WithTimeForTransfers(ReplicaOptions options) => options with { ElectionTicks = 40 };
-
-    /// <summary>Transfers leadership in one attempt. See <see cref="WithTimeForTransfers"/>.</summary>
+    /// <summary>Transfers leadership in one attempt, which must complete within the election timeout.</summary>
     public async Task<MembershipOutcome.Done> MoveLeaderAsync(int via, int target)
     {
         var outcome = await this[via].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);

@@ -40,7 +40,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task A_member_that_missed_a_change_catches_up_from_an_unknown_leader()
     {
-        await using var group = await HostGroup.StartAsync(3, HostGroup.WithTimeForTransfers);
+        await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
         var asleep = (leader + 1) % 3;
         await group.UntilAsync(
@@ -77,7 +77,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Leadership_can_be_transferred_through_any_member()
     {
-        await using var group = await HostGroup.StartAsync(3, HostGroup.WithTimeForTransfers);
+        await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
         var (asked, target) = ((leader + 1) % 3, (leader + 2) % 3);
         await group.UntilAsync(
@@ -99,6 +99,8 @@ public sealed class MembershipTests
         await group.UntilAsync(
             "all to have written down their disks", () => group[leader].Members.All(member => member.HasStarted));
         await group.StopAsync(dead);
+        // Let the stopped member's last messages arrive first: a late one would make it appear reachable again.
+        await group.PutCommittedAsync(alive, "a", "0");
         await group.UntilAsync(
             "the silence to be noticed",
             () => group.Member(dead, leader).UnreachableSince is not null
