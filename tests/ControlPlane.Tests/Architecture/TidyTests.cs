@@ -40,6 +40,14 @@ public sealed partial class TidyTests
     }
 
     [Fact]
+    public void Property_tests_are_seeded()
+    {
+        var unseeded = Repository.Files("tests", ".cs").Where(path => !path.EndsWith("/PropertyTest.cs")
+            && Regex.IsMatch(Repository.Read(path), @"(?ms)^using CsCheck;.*\.Sample\w*\("));
+        Assert.Empty(unseeded.Select(path => $"use ForAll instead of Sample: {path}"));
+    }
+
+    [Fact]
     public void No_file_has_more_than_600_lines()
     {
         var files = CodeFiles(".cs")

@@ -10,7 +10,7 @@ public sealed class SectionTextTests
     public void Applying_every_edit_reproduces_the_content()
     {
         Gen.Int[0, 6].Select(line => $"{line}").Array[0, 8].Select(lines => string.Join('\n', lines)).Array[1, 10]
-            .Sample(texts =>
+            .ForAll(texts =>
             {
                 var (section, seen) = (new SectionText("s"), new List<string>());
                 foreach (var text in texts)

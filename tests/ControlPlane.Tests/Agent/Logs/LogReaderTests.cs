@@ -18,8 +18,9 @@ public sealed class LogReaderTests
         var lines = Gen.Select(Gen.String[Gen.Char["ab"], 0, 20], Gen.Int[0, 2]).List[0, 60];
         Gen.Select(lines, Gen.Bool, Gen.Long[0, 70].Nullable(), Gen.Int[0, 60].Nullable(),
             Gen.Long[0, 400].Nullable(), Gen.Bool)
-            .Sample((written, endsWithNewline, tail, sinceSecond, limit, timestamps) =>
+            .ForAll(drawn =>
             {
+                var (written, endsWithNewline, tail, sinceSecond, limit, timestamps) = drawn;
                 var source = new MemoryLog();
                 var expected = new List<(string Text, DateTimeOffset Time)>();
                 var second = 0;

@@ -119,11 +119,11 @@ public sealed class DnsTests
         Assert.EndsWith(
             $"000A{Convert.ToHexString(DnsRecord.Encode("mx.example.test"))}", Convert.ToHexString(result));
 
-        Gen.Select(Gen.Int[0, response.Length], Gen.Int[0, response.Length - 1], Gen.Byte).Sample((length, at, value) =>
+        Gen.Select(Gen.Int[0, response.Length], Gen.Int[0, response.Length - 1], Gen.Byte).ForAll((length, at, value) =>
         {
             byte[] changed = [.. response[..at], value, .. response[(at + 1)..]];
             return (DnsResponse.Read(changed[..length], query.Buffer)?.Records.Count ?? 0) <= 1;
-        }, iter: 5_000);
+        }, cases: 5_000);
     }
 
     [Fact]
@@ -138,11 +138,11 @@ public sealed class DnsTests
     public void A_truncated_or_corrupt_query_is_parsed_or_rejected()
     {
         var whole = Query("web.shop.svc.cluster.local", RecordType.A);
-        Gen.Select(Gen.Int[0, whole.Length], Gen.Int[0, whole.Length - 1], Gen.Byte).Sample((length, at, value) =>
+        Gen.Select(Gen.Int[0, whole.Length], Gen.Int[0, whole.Length - 1], Gen.Byte).ForAll((length, at, value) =>
         {
             byte[] changed = [.. whole[..at], value, .. whole[(at + 1)..]];
             return (DnsQuery.Read(changed.AsSpan(0, length))?.Head.Length ?? 0) <= length;
-        }, iter: 5_000);
+        }, cases: 5_000);
     }
 
     [Theory]

@@ -208,7 +208,7 @@ public sealed class DocumentReaderTests
     public void Corrupted_input_is_parsed_or_rejected_and_cleaning_is_idempotent()
     {
         var bytes = """{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"a","labels":{"x":"y"}},"spec":{"parallelism":3,"template":{"spec":{"containers":[{"name":"c","resources":{"limits":{"cpu":"1"}},"ports":[{"containerPort":80}]}]}}}}"""u8.ToArray();
-        Gen.Select(Gen.Int[0, bytes.Length], Gen.Int[0, bytes.Length - 1], Gen.Byte).Sample((length, at, flip) =>
+        Gen.Select(Gen.Int[0, bytes.Length], Gen.Int[0, bytes.Length - 1], Gen.Byte).ForAll((length, at, flip) =>
         {
             var damaged = bytes.ToArray();
             damaged[at] ^= flip;

@@ -98,7 +98,7 @@ public sealed class JsonPatchTests
     [Fact]
     public void Adding_and_removing_again_gives_the_document_back()
     {
-        Gen.Select(JsonGen.Object, JsonGen.Value, Gen.Int[0, 1000]).Sample((text, value, seed) =>
+        Gen.Select(JsonGen.Object, JsonGen.Value, Gen.Int[0, 1000]).ForAll((text, value, seed) =>
         {
             var document = Parse(text);
             var paths = PlacesToAdd(document, "").ToList();
@@ -119,7 +119,7 @@ public sealed class JsonPatchTests
             Gen.OneOf("", "/", "/a", "/b/0", "/b/-", "/a/b", "a", "/~"), Gen.OneOf("", "/a", "/b", "/b/0"),
             JsonGen.Value,
             (op, path, from, value) => $$"""{"op":"{{op}}","path":"{{path}}","from":"{{from}}","value":{{value}}}""");
-        Gen.Select(JsonGen.Object, operation.Array[0, 6]).Sample((text, operations) =>
+        Gen.Select(JsonGen.Object, operation.Array[0, 6]).ForAll((text, operations) =>
         {
             try
             {

@@ -33,7 +33,7 @@ public sealed class MergePatchTests
     [Fact]
     public void Merging_agrees_with_the_RFC_pseudocode()
     {
-        Gen.Select(JsonGen.Object, JsonGen.Object).Sample((document, patch) =>
+        Gen.Select(JsonGen.Object, JsonGen.Object).ForAll((document, patch) =>
         {
             var expected = Standard(JsonNode.Parse(document), JsonNode.Parse(patch));
             Assert.True(JsonNode.DeepEquals(expected, Apply(document, patch)),

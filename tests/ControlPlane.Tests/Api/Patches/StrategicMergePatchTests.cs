@@ -106,7 +106,7 @@ public sealed class StrategicMergePatchTests
     public void Without_marked_lists_and_directives_it_is_a_merge_patch()
     {
         // JsonGen's names are not pod fields, so none of its lists has a patch strategy.
-        Gen.Select(JsonGen.Object, JsonGen.Object).Sample((document, patch) =>
+        Gen.Select(JsonGen.Object, JsonGen.Object).ForAll((document, patch) =>
         {
             var strategic = Patch.Apply(PatchKind.StrategicMerge, (JsonObject)JsonNode.Parse(document)!,
                 WithoutNullsInLists(patch), Pods);
@@ -122,7 +122,7 @@ public sealed class StrategicMergePatchTests
     {
         var containers = Gen.Select(Gen.OneOf("a", "b", "c", "d"), Gen.OneOf("1", "2"), Gen.Bool).Array[0, 4]
             .Select(elements => elements.DistinctBy(element => element.Item1).ToArray());
-        Gen.Select(containers, containers).Sample((original, patch) =>
+        Gen.Select(containers, containers).ForAll((original, patch) =>
         {
             var expected = original.ToDictionary(element => element.Item1, element => element.Item2);
             foreach (var (name, image, isDeleted) in patch)

@@ -51,7 +51,7 @@ public sealed class ThreeWayMergeTests
     }
 
     [Fact]
-    public void Applying_the_same_file_again_changes_nothing() => Gen.Select(Documents, Documents).Sample((modified, current) =>
+    public void Applying_the_same_file_again_changes_nothing() => Gen.Select(Documents, Documents).ForAll((modified, current) =>
     {
         var once = ThreeWayMerge.Merge(null, modified, current, Pods);
         var twice = ThreeWayMerge.Merge(modified, modified, once, Pods);
@@ -59,7 +59,7 @@ public sealed class ThreeWayMergeTests
     });
 
     [Fact]
-    public void The_difference_leads_from_one_document_to_the_other() => Gen.Select(Documents, Documents).Sample((from, to) =>
+    public void The_difference_leads_from_one_document_to_the_other() => Gen.Select(Documents, Documents).ForAll((from, to) =>
     {
         var patched = Patch.Apply(PatchKind.Merge, from, ThreeWayMerge.Difference(from, to), Pods);
         return JsonNode.DeepEquals(patched, to);

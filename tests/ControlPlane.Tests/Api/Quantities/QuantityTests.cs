@@ -91,7 +91,7 @@ public sealed class QuantityTests
     [Fact]
     public void Reading_agrees_with_exact_fractions()
     {
-        Parts.Sample(parts =>
+        Parts.ForAll(parts =>
         {
             var (numerator, denominator) = Exact(parts);
             var nano = BigInteger.DivRem(numerator * 1_000_000_000, denominator, out var rest)
@@ -105,7 +105,7 @@ public sealed class QuantityTests
     [Fact]
     public void Writing_and_reading_again_gives_the_same_amount_and_the_same_text()
     {
-        Parts.Sample(parts =>
+        Parts.ForAll(parts =>
         {
             var quantity = Quantity.Parse(Format(parts));
             var again = Quantity.Parse(quantity.ToString());
@@ -117,7 +117,7 @@ public sealed class QuantityTests
     [Fact]
     public void Any_text_is_read_or_rejected_without_failing()
     {
-        Gen.Char["0123456789.+-eEinumkKMGTPx "].Array[0, 12].Select(letters => new string(letters)).Sample(text =>
+        Gen.Char["0123456789.+-eEinumkKMGTPx "].Array[0, 12].Select(letters => new string(letters)).ForAll(text =>
         {
             if (Quantity.TryParse(text, out var quantity)) Assert.Equal(quantity, Quantity.Parse(quantity.ToString()));
         });

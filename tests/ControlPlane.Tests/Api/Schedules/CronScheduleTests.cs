@@ -107,13 +107,14 @@ public class CronScheduleTests
         // accepts weekday 7, so keep open-ended steps below that. Its DST rules differ, so use UTC.
         var gen = Gen.Select(Field(0, 59), Field(0, 23), Field(1, 28), Field(1, 12), Field(0, 6).Where(field =>
             field.IndexOf('/') <= 0 || field[0] == '*'), Gen.Bool, Gen.Long[0, 4_000_000_000]);
-        gen.Sample((minute, hour, day, month, weekday, byWeekday, seconds) =>
+        gen.ForAll(drawn =>
         {
+            var (minute, hour, day, month, weekday, byWeekday, seconds) = drawn;
             var text = byWeekday ? $"{minute} {hour} * {month} {weekday}" : $"{minute} {hour} {day} {month} *";
             var after = DateTimeOffset.UnixEpoch.AddSeconds(seconds);
             Assert.Equal(CronExpression.Parse(text).GetNextOccurrence(after, TimeZoneInfo.Utc),
                 CronSchedule.Parse(text).Next(after, TimeZoneInfo.Utc));
-        }, iter: 2_000);
+        }, cases: 2_000);
     }
 
     [Fact]
@@ -122,7 +123,7 @@ public class CronScheduleTests
         // Brute force: check the local time minute by minute.
         var zones =
             new[] { "America/New_York", "Europe/Berlin", "Australia/Lord_Howe", "America/Santiago", "Asia/Kolkata" };
-        Gen.Select(Gen.Int[0, zones.Length - 1].Select(i => zones[i]), Gen.Int[0, 59], Gen.Int[0, 4], Gen.Int[0, 365]).Sample((name, minute, hour, day) =>
+        Gen.Select(Gen.Int[0, zones.Length - 1].Select(i => zones[i]), Gen.Int[0, 59], Gen.Int[0, 4], Gen.Int[0, 365]).ForAll((name, minute, hour, day) =>
         {
             var zone = Zone(name);
             var schedule = CronSchedule.Parse($"{minute} {hour} * * *");
@@ -135,7 +136,7 @@ public class CronScheduleTests
             }
 
             Assert.Equal(walked, schedule.Next(after, zone));
-        }, iter: 300);
+        }, cases: 300);
     }
 
     private static Gen<string> Field(int min, int max) => Gen.OneOf(

@@ -106,7 +106,7 @@ public sealed class LabelSelectorTests
             key.Select(k => $"!{k}"),
             key.Select(k => $"{k}>3"));
         var labels = Gen.Dictionary(key, value)[0, 3];
-        Gen.Select(requirement.Array[0, 4], labels).Sample((requirements, of) =>
+        Gen.Select(requirement.Array[0, 4], labels).ForAll((requirements, of) =>
         {
             var selector = LabelSelector.Parse(string.Join(",", requirements));
             Assert.Equal(selector.Matches(of), LabelSelector.Parse(selector.ToString()).Matches(of));
@@ -119,7 +119,7 @@ public sealed class LabelSelectorTests
     [Fact]
     public void Any_text_is_parsed_or_rejected()
     {
-        Gen.Char["ab1 =!()<>,$/.in"].Array[0, 14].Select(letters => new string(letters)).Sample(text =>
+        Gen.Char["ab1 =!()<>,$/.in"].Array[0, 14].Select(letters => new string(letters)).ForAll(text =>
         {
             try
             {

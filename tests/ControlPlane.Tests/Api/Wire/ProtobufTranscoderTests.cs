@@ -53,7 +53,7 @@ public sealed class ProtobufTranscoderTests
     public void Any_document_of_a_served_kind_round_trips(string kind)
     {
         var resource = KindTable.Served.All.Single(candidate => candidate.Kind.ToString() == kind);
-        RandomDocuments.Of(resource).Sample(
+        RandomDocuments.Of(resource).ForAll(
             document =>
             {
                 var bytes = ProtobufTranscoder.TryEncode(document);
@@ -65,7 +65,7 @@ public sealed class ProtobufTranscoderTests
                 DocumentReader.Clean(decoded, resource, FieldValidation.Strict, [], []);
                 Assert.True(JsonNode.DeepEquals(document, decoded), decoded.ToJsonString());
             },
-            iter: 30);
+            cases: 30);
     }
 
     [Fact]
@@ -125,7 +125,7 @@ public sealed class ProtobufTranscoderTests
     public void Corrupted_input_is_decoded_or_rejected()
     {
         var bytes = Convert.FromHexString(Job);
-        Gen.Select(Gen.Int[0, bytes.Length], Gen.Int[0, bytes.Length - 1], Gen.Byte).Sample((length, at, flip) =>
+        Gen.Select(Gen.Int[0, bytes.Length], Gen.Int[0, bytes.Length - 1], Gen.Byte).ForAll((length, at, flip) =>
         {
             var damaged = bytes.ToArray();
             damaged[at] ^= flip;

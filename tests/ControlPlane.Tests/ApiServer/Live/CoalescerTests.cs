@@ -41,7 +41,7 @@ public sealed class CoalescerTests
     public void Applying_the_coalesced_changes_yields_the_current_state()
     {
         // Each step creates, updates or deletes one of three objects.
-        Gen.Int[0, 2].List[0, 40].Sample(steps =>
+        Gen.Int[0, 2].List[0, 40].ForAll(steps =>
         {
             var world = new Dictionary<string, long>();
             var seen = new Dictionary<string, long>();

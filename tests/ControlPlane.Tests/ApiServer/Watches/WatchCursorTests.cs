@@ -121,13 +121,13 @@ public sealed class WatchCursorTests
         }
 
         await ProcessedAsync(feeds, 200);
-        Gen.Select(Gen.Int[0, 200], Gen.Int[1, 50]).Sample((after, step) =>
+        Gen.Select(Gen.Int[0, 200], Gen.Int[1, 50]).ForAll((after, step) =>
         {
             using var cursor = feeds.Open(Everything, after);
             var seen = ReadAll(cursor, step).Select(change => (change.Revision, change.Change.Name));
             Assert.Equal(expected.Where(change => change.Revision > after), seen);
             Assert.Equal(200, cursor.Revision);
-        }, iter: 200);
+        }, cases: 200);
     }
 
     private static List<SelectedChange> ReadAll(WatchCursor cursor, int step = 256)

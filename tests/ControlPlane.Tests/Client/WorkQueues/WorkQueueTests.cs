@@ -94,7 +94,7 @@ public sealed class WorkQueueTests
     [Fact]
     public void No_add_is_lost_and_no_key_is_taken_twice_at_once() =>
         // For any order of adds, takes and dones, a key added after its last take is dequeued again.
-        Gen.Select(Gen.Int[0, 2], Gen.Int[0, 4]).Array[0, 60].Sample(steps =>
+        Gen.Select(Gen.Int[0, 2], Gen.Int[0, 4]).Array[0, 60].ForAll(steps =>
         {
             using var queue = new WorkQueue<int>(time: _time);
             var owed = new HashSet<int>();

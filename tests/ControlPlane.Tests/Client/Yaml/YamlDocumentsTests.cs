@@ -227,13 +227,13 @@ public sealed class YamlDocumentsTests
     }
 
     [Fact]
-    public void Written_yaml_round_trips() => Document.Sample(document =>
+    public void Written_yaml_round_trips() => Document.ForAll(document =>
     {
         var yaml = YamlDocuments.Write(document);
         var back = YamlDocuments.Read(yaml, "x.yaml");
         if (document is null) return back.Count == 0;
         return back.Count == 1 && JsonNode.DeepEquals(document, back[0].Root);
-    }, iter: 3_000, print: document => $"{document?.ToJsonString()}\n---\n{YamlDocuments.Write(document)}");
+    }, cases: 3_000, print: document => $"{document?.ToJsonString()}\n---\n{YamlDocuments.Write(document)}");
 
     private static readonly System.Text.Json.JsonSerializerOptions Relaxed = new()
     {

@@ -18,7 +18,7 @@ public sealed class IndexSetTests
             IndexSet.From(indexes.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(int.Parse)).ToString());
 
     [Fact]
-    public void A_set_of_intervals_is_a_set() => Gen.Select(Indexes, Indexes).Sample((left, right) =>
+    public void A_set_of_intervals_is_a_set() => Gen.Select(Indexes, Indexes).ForAll((left, right) =>
     {
         var union = IndexSet.From(left).Union(IndexSet.From(right));
         var plain = left.Union(right).ToHashSet();
@@ -29,8 +29,8 @@ public sealed class IndexSetTests
 
     [Fact]
     public void Formatting_and_parsing_round_trip() =>
-        Indexes.Sample(indexes =>
-            IndexSet.Parse(IndexSet.From(indexes).ToString()).ToString() == IndexSet.From(indexes).ToString());
+        Indexes.ForAll(indexes =>
+            Assert.Equal($"{IndexSet.From(indexes)}", $"{IndexSet.Parse($"{IndexSet.From(indexes)}")}"));
 
     [Fact]
     public void Indexes_beyond_the_number_of_completions_are_left_out() =>

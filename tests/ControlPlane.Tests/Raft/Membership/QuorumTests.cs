@@ -14,7 +14,7 @@ public sealed class QuorumTests
             .Select((voters, outgoing, values) => (voters, outgoing, values));
 
     [Fact]
-    public void The_quorum_value_is_the_greatest_that_more_than_half_have_reached() => Cases.Sample(drawn =>
+    public void The_quorum_value_is_the_greatest_that_more_than_half_have_reached() => Cases.ForAll(drawn =>
     {
         var configuration = ConfigurationOf(drawn.VoterCount, drawn.OutgoingCount);
         ulong ValueOf(ReplicaId id) => drawn.Values[id.Value - 1];
@@ -24,7 +24,7 @@ public sealed class QuorumTests
     });
 
     [Fact]
-    public void A_vote_is_won_by_more_than_half_and_lost_once_that_is_impossible() => Cases.Sample(drawn =>
+    public void A_vote_is_won_by_more_than_half_and_lost_once_that_is_impossible() => Cases.ForAll(drawn =>
     {
         var configuration = ConfigurationOf(drawn.VoterCount, drawn.OutgoingCount);
         bool? VoteOf(ReplicaId id) => drawn.Values[id.Value - 1] switch { < 4 => true, < 8 => false, _ => null };

@@ -179,14 +179,14 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void Commands_round_trip() => Commands.Sample(command =>
+    public void Commands_round_trip() => Commands.ForAll(command =>
     {
         var bytes = CommandCodec.Encode(command);
         Assert.Equal(bytes, CommandCodec.Encode(CommandCodec.Decode(bytes)));
     });
 
     [Fact]
-    public void A_truncated_command_and_a_trailing_byte_are_rejected() => Commands.Sample(command =>
+    public void A_truncated_command_and_a_trailing_byte_are_rejected() => Commands.ForAll(command =>
     {
         var bytes = CommandCodec.Encode(command);
         for (var length = 0; length < bytes.Length; length++)
@@ -195,11 +195,11 @@ public sealed class CommandCodecTests
         }
 
         Assert.Throws<InvalidDataException>(() => CommandCodec.Decode((byte[])[.. bytes, 0]));
-    }, iter: 50);
+    }, cases: 50);
 
     [Fact]
     public void Corrupt_input_either_decodes_or_is_rejected_as_invalid_data() =>
-        Gen.Select(Commands, Gen.Int[0, 1000], Gen.Byte).Sample((command, at, value) =>
+        Gen.Select(Commands, Gen.Int[0, 1000], Gen.Byte).ForAll((command, at, value) =>
     {
         var bytes = CommandCodec.Encode(command);
         bytes[at % bytes.Length] = value;
@@ -211,7 +211,7 @@ public sealed class CommandCodecTests
         {
             Assert.NotEmpty(rejection.Message);
         }
-    }, iter: 2000);
+    }, cases: 2000);
 
     [Theory]
     [InlineData("925FC0", "unknown command: tag 95")]

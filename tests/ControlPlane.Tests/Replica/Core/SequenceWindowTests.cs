@@ -7,7 +7,7 @@ public sealed class SequenceWindowTests
 {
     [Fact]
     public void It_holds_what_a_sorted_set_would() =>
-        Gen.Select(Gen.ULong[0, 5000], Gen.Bool).Array[0, 300].Sample(steps =>
+        Gen.Select(Gen.ULong[0, 5000], Gen.Bool).Array[0, 300].ForAll(steps =>
     {
         var window = new SequenceWindow(1, []);
         var plain = new SortedSet<ulong>();
