@@ -23,7 +23,7 @@ public sealed class NightlyBackups : IReconciler<NightlyBackup>
 
     public Plan Reconcile(NightlyBackup backup, World world)
     {
-        // The world outside: asked once a day for each target. Until the answer is there, no backup is planned.
+        // An external call, made once a day for each target. No backup is planned until it returns.
         var (target, today) = (backup.Spec.Target, $"{world.Now:yyyy-MM-dd}");
         var plan = new Plan()
             .Call("address", $"{target} on {today}", cancelled => AddressOfAsync(target, cancelled))

@@ -16,7 +16,7 @@ public sealed class Websites : IReconciler<Website>
     public static Interest Interest =>
         Interest.For<Website>().Owns<ConfigMap>().Owns<Deployment>().Owns<Service>();
 
-    // Called after each change of a website or of what belongs to it. Says what shall exist; the rest is done for you.
+    // Called after each change to a website or to an object that it owns. Returns the desired state.
     public Plan Reconcile(Website site, World world)
     {
         var html = $"<h1>{site.Spec.Html}</h1>";

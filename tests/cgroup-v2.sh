@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Boots Debian's kernel with systemd in qemu, runs the published binary there as a service, and checks that a container
 # gets its files, its network and its limits from cgroup v2. The guest is made of Debian's packages, for either
-# processor. Takes some minutes.
+# architecture. Takes a few minutes.
 # usage, as root on Debian with qemu-system-x86 or qemu-system-arm, kmod and cpio: tests/cgroup-v2.sh [amd64|arm64]
 set -euo pipefail
 processor=${1:-amd64}
@@ -16,7 +16,7 @@ trap 'rm -rf "$scratch"' EXIT
 cd "$scratch"
 mkdir -p lists/partial cache/archives/partial start/{bin,guest,new} image/bin
 
-# Lists and packages of its own: the machine's stay as they are.
+# Use separate apt lists and packages, so that the host's are unchanged.
 touch status
 apt=(-qq -o "Dir::State::Lists=$scratch/lists" -o "Dir::Cache=$scratch/cache" -o "Dir::State::status=$scratch/status"
   -o "APT::Architecture=$processor" -o "APT::Architectures=$processor" -o APT::Sandbox::User=root)
@@ -45,7 +45,7 @@ echo '{"os":"linux","architecture":"'"$processor"'","config":{"Entrypoint":["/bi
 echo '[{"Config":"config.json","RepoTags":["shell:1"],"Layers":["layer.tar"]}]' > manifest.json
 tar -cf start/guest/opt/image.tar manifest.json config.json layer.tar
 
-# The service leads to the pod only when its probe has run in the container.
+# The Service routes to the pod only after its probe has run in the container.
 cat > start/guest/opt/pod.yaml <<'END'
 apiVersion: v1
 kind: ConfigMap
@@ -101,7 +101,7 @@ StandardOutput=tty
 KillSignal=SIGKILL
 END
 
-# The kernel's first file system cannot be left by pivot_root, which containers need.
+# Containers need pivot_root, which does not work on the initramfs.
 cat > start/init <<'END'
 #!/bin/busybox sh
 /bin/busybox --install /bin

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Three servers and one agent on loopback, data in a fresh folder; Ctrl-C ends them all.
-# usage: tests/three-servers.sh [FOLDER] [more agent arguments, e.g. --simulated-nodes 100]
-# Pods run programs of this machine, unless the arguments say --runtime images.
+# Three servers and one agent on loopback, with data in a new directory. Ctrl-C stops them all.
+# usage: tests/three-servers.sh [DIRECTORY] [more agent arguments, e.g. --simulated-nodes 100]
+# Pods run as host processes, unless you pass --runtime images.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 folder=${1:-$(mktemp -d)}
@@ -12,7 +12,7 @@ mkdir -p "$folder"
 "$bin" init --data "$folder/seed" --hosts 127.0.0.1 >/dev/null
 members=s1=127.0.0.1:7001,s2=127.0.0.1:7002,s3=127.0.0.1:7003
 trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT
-state="--initial-cluster-state new"   # one server makes the cluster, at its first start; the others ask it
+state="--initial-cluster-state new"   # one server bootstraps the cluster, and the others join it
 [ -d "$folder/s1/store" ] && state=
 for n in 1 2 3; do
   [ -d "$folder/s$n" ] || cp -r "$folder/seed" "$folder/s$n"

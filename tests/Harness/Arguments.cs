@@ -3,17 +3,19 @@ using System.Numerics;
 
 namespace ControlPlane.Harness;
 
-/// <summary>The command line of a benchmark, the nemesis or the simulator. A command reads its options and then calls
-/// <see cref="RejectOthers"/>, so that a misspelt one does not measure or test something else.</summary>
+/// <summary>
+/// Parses the command line of a benchmark, the nemesis or the simulator. Read the options and then call
+/// <see cref="RejectOthers"/>, so that a misspelled option is not silently ignored.
+/// </summary>
 internal sealed class Arguments(string[] words)
 {
-    /// <summary>The exit code of a command whose words are wrong.</summary>
+    /// <summary>The exit code for invalid arguments.</summary>
     public const int Rejected = 2;
 
     private readonly bool[] _isRead = new bool[words.Length];
     private readonly List<string> _usage = [];
 
-    /// <summary>Runs a command. If its words are wrong, prints why.</summary>
+    /// <summary>Runs a command, and prints the error if its arguments are invalid.</summary>
     public static async Task<int> RunAsync(Func<Task<int>> command)
     {
         try
@@ -31,7 +33,7 @@ internal sealed class Arguments(string[] words)
     public T Number<T>(string name, T otherwise)
         where T : INumber<T> => Parse($"--{name}", Word(name, $"{otherwise}"), otherwise);
 
-    /// <summary>Reads a number that stands first, without a name.</summary>
+    /// <summary>Reads a leading positional number.</summary>
     public T Count<T>(T otherwise)
         where T : INumber<T>
     {
@@ -45,7 +47,7 @@ internal sealed class Arguments(string[] words)
     public string Word(string name, string otherwise) =>
         ValueOf(name, otherwise.Length > 0 ? otherwise : "…") ?? otherwise;
 
-    /// <summary>Reads <c>--name value</c> with one of some values. The first is the default.</summary>
+    /// <summary>Reads <c>--name value</c>, limited to the given values. The first is the default.</summary>
     public string Choice(string name, params string[] choices)
     {
         var value = ValueOf(name, string.Join('|', choices)) ?? choices[0];
@@ -54,21 +56,23 @@ internal sealed class Arguments(string[] words)
             : throw new WrongWordException($"--{name} \"{value}\": give one of {string.Join(", ", choices)}");
     }
 
-    /// <summary>Reads one of some words that stand alone. The first is the default.</summary>
+    /// <summary>Reads a positional argument, limited to the given values. The first is the default.</summary>
     public string OneOf(params string[] choices)
     {
         _usage.Add($"[{string.Join('|', choices)}]");
         return choices.FirstOrDefault(choice => Read(choice) >= 0) ?? choices[0];
     }
 
-    /// <summary>Whether <c>--name</c> is there.</summary>
+    /// <summary>Returns whether <c>--name</c> is present.</summary>
     public bool Has(string name)
     {
         _usage.Add($"[--{name}]");
         return Read($"--{name}") >= 0;
     }
 
-    /// <summary>Throws if a word was not read. The message lists the options, so it answers <c>--help</c>.</summary>
+    /// <summary>
+    /// Throws if an argument was not read. The message lists the options, so it also serves as <c>--help</c>.
+    /// </summary>
     public void RejectOthers()
     {
         if (Array.IndexOf(_isRead, false) is not (>= 0 and var at)) return;
@@ -91,7 +95,7 @@ internal sealed class Arguments(string[] words)
         return words[at + 1];
     }
 
-    // The place of the word, or -1.
+    // Returns the index of the argument, or -1.
     private int Read(string word)
     {
         var at = Array.IndexOf(words, word);
@@ -100,5 +104,5 @@ internal sealed class Arguments(string[] words)
     }
 }
 
-/// <summary>A command line is wrong.</summary>
+/// <summary>The command line is invalid.</summary>
 internal sealed class WrongWordException(string message) : Exception(message);

@@ -4,8 +4,9 @@ using System.Text;
 
 namespace ControlPlane.Harness;
 
-/// <summary>The real binary as a child process: its output is kept, its death is noticed, and it never outlives the
-/// test.</summary>
+/// <summary>
+/// Runs the real binary as a child process, captures its output and detects its exit. It never outlives the test.
+/// </summary>
 public sealed partial class BinaryProcess : IAsyncDisposable
 {
     private readonly Process _process;
@@ -14,8 +15,10 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
     private BinaryProcess(Process process) => _process = process;
 
-    /// <summary>The binary that was built together with this program, unless <c>CONTROLPLANE_TEST_BINARY</c> names
-    /// another, such as the published file.</summary>
+    /// <summary>
+    /// The binary that was built with this assembly, unless <c>CONTROLPLANE_TEST_BINARY</c> names another, such as the
+    /// published one.
+    /// </summary>
     public static string BinaryPath { get; } =
         Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_BINARY") is { Length: > 0 } path
             ? Path.GetFullPath(path)
@@ -53,7 +56,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         return started;
     }
 
-    /// <summary>Runs to the end.</summary>
+    /// <summary>Runs a command until it exits.</summary>
     public static async Task<Finished> RunAsync(
         string file, string workingDirectory, IReadOnlyDictionary<string, string>? environment,
         IEnumerable<string> arguments, TimeSpan? deadline = null, string? input = null)
@@ -79,9 +82,10 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         return new(process.ExitCode, await output, await error);
     }
 
-    /// <summary>The first line that contains <paramref name="text"/>, past or to come.</summary>
-    /// <exception cref="TimeoutException">It did not come, or the process ended; the message holds all
-    /// output.</exception>
+    /// <summary>Waits for the first line that contains <paramref name="text"/>, including earlier output.</summary>
+    /// <exception cref="TimeoutException">
+    /// The deadline passed or the process exited. The message includes all output.
+    /// </exception>
     public async Task<string> WaitForLineAsync(string text, TimeSpan deadline)
     {
         var waiter = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -114,10 +118,10 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         _process.StandardInput.Flush();
     }
 
-    /// <summary><c>kill -9</c>: no chance to say goodbye.</summary>
+    /// <summary>Sends <c>SIGKILL</c>, so there is no graceful shutdown.</summary>
     public void KillHard() => Signal(9);
 
-    /// <summary>Ends it and all that it has started: for programs that leave children behind.</summary>
+    /// <summary>Kills the process and its descendants, for commands that leave children behind.</summary>
     public void KillTree() => _process.Kill(entireProcessTree: true);
 
     public void Interrupt() => Signal(2);
@@ -147,7 +151,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
     /// <summary>Resident memory in bytes.</summary>
     public long ResidentBytes() => StatusBytes("VmRSS:");
 
-    /// <summary>The most resident memory since the start, in bytes.</summary>
+    /// <summary>Peak resident memory in bytes.</summary>
     public long ResidentBytesMax() => StatusBytes("VmHWM:");
 
     private long StatusBytes(string label)
@@ -163,7 +167,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         return 0;
     }
 
-    /// <summary>Processor time used so far.</summary>
+    /// <summary>CPU time used so far.</summary>
     public TimeSpan ProcessorTime()
     {
         _process.Refresh();
@@ -201,7 +205,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         };
         foreach (var argument in arguments) start.ArgumentList.Add(argument);
 
-        // The pods of tests name programs of the machine. A test that wants images says --runtime, which wins.
+        // Test pods run as host processes. A test that needs images passes --runtime, which takes precedence.
         start.Environment["CONTROLPLANE_RUNTIME"] = "process";
         foreach (var (name, value) in environment ?? new Dictionary<string, string>()) start.Environment[name] = value;
         return start;

@@ -1,6 +1,6 @@
 namespace ControlPlane.Harness;
 
-/// <summary>A real etcd of one member on loopback.</summary>
+/// <summary>A real single-member etcd on loopback.</summary>
 public sealed class EtcdServer : IAsyncDisposable
 {
     private readonly string _directory;
@@ -15,7 +15,7 @@ public sealed class EtcdServer : IAsyncDisposable
         (_clientPort, _peerPort) = (ports[0], ports[1]);
     }
 
-    /// <summary>The program on the PATH; null where there is none.</summary>
+    /// <summary>The etcd binary on the PATH, or null if there is none.</summary>
     public static string? Binary { get; } = (Environment.GetEnvironmentVariable("PATH") ?? "")
         .Split(':').Select(directory => Path.Combine(directory, "etcd")).FirstOrDefault(File.Exists);
 
@@ -30,7 +30,7 @@ public sealed class EtcdServer : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Starts it again, on the same ports and data, and waits until it answers.</summary>
+    /// <summary>Restarts etcd with the same ports and data, and waits until it responds.</summary>
     public async Task StartAsync()
     {
         var binary = Binary ?? throw new InvalidOperationException("etcd is not on the PATH");
@@ -53,7 +53,7 @@ public sealed class EtcdServer : IAsyncDisposable
         _process = null;
     }
 
-    /// <summary><c>SIGSTOP</c>: it keeps its connections and says nothing.</summary>
+    /// <summary>Sends <c>SIGSTOP</c>: connections stay open, but etcd does not respond.</summary>
     public void Pause() => _process?.Pause();
 
     public void Resume() => _process?.Resume();

@@ -2,9 +2,9 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Harness;
 
-/// <summary>Hands each message to a test, without its level.</summary>
-/// <param name="write">Takes a message, with the text of its exception at the end; any thread.</param>
-/// <param name="onException">Takes the exception of a message that has one.</param>
+/// <summary>Passes each log message to a callback, without its level.</summary>
+/// <param name="write">Receives each message with its exception appended. Called on any thread.</param>
+/// <param name="onException">Receives the exception of a message that has one.</param>
 internal sealed class LineLogger(Action<string> write, Action<Exception>? onException = null) : ILogger
 {
     public bool IsEnabled(LogLevel level) => true;

@@ -3,12 +3,12 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Harness;
 
-/// <summary>A folder and ports of one test's own.</summary>
+/// <summary>A temporary directory and free ports for one test.</summary>
 public sealed class Scratch : IDisposable
 {
     private const int LowestPort = 20_000;
 
-    // Linux gives out ports from 32,768 on.
+    // Linux's ephemeral port range starts at 32,768.
     private const int HighestPort = 32_000;
 
     private static readonly List<FileStream> HeldPorts = [];
@@ -17,9 +17,11 @@ public sealed class Scratch : IDisposable
 
     public string this[string name] => Path.Combine(DirectoryPath, name);
 
-    /// <summary>Distinct free ports that no other test of this machine gets while this process runs.</summary>
-    /// <remarks>They lie below those that the kernel gives to outgoing connections and to port 0, so that no stranger
-    /// takes one between this call and the start of the server that is to listen on it.</remarks>
+    /// <summary>Returns distinct free ports that no other test on this host gets while this process runs.</summary>
+    /// <remarks>
+    /// They are below the ephemeral range, so the kernel cannot assign one to another socket before the server binds
+    /// it.
+    /// </remarks>
     public static int[] FreePorts(int count)
     {
         var directory = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "controlplane-test-ports")).FullName;
@@ -44,7 +46,7 @@ public sealed class Scratch : IDisposable
         FileStream? held = null;
         try
         {
-            // The lock on the file ends with the process.
+            // The file lock is released when the process exits.
             held = new FileStream(file, FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
             using var listener = new TcpListener(IPAddress.Loopback, port);
             listener.Start();

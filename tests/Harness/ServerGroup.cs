@@ -31,7 +31,7 @@ public sealed class ServerGroup : IAsyncDisposable
 
     public BinaryProcess? Agent => _agent;
 
-    /// <summary>The etcd that the servers keep everything on; null when they do it themselves.</summary>
+    /// <summary>The servers' external etcd, or null if they use the embedded store.</summary>
     public EtcdServer? Etcd => _etcd;
 
     public BinaryProcess Server(int index) =>
@@ -42,14 +42,13 @@ public sealed class ServerGroup : IAsyncDisposable
     /// <summary>A kubeconfig that points at one server.</summary>
     public string KubeConfig(int index) => _scratch[$"kubeconfig-{index}"];
 
-    /// <summary>The address at which a server serves etcd's clients.</summary>
+    /// <summary>Returns the address of a server's etcd endpoint.</summary>
     public string EtcdEndpoint(int index) => $"127.0.0.1:{_etcdPorts[index]}";
 
     public string Url(int index) => $"https://127.0.0.1:{_apiPorts[index]}";
 
-    /// <param name="onEtcd">The servers keep everything on an etcd of their own. Null: as <see cref="TestStore"/>
-    /// says.</param>
-    /// <param name="flags">Given to every server besides its addresses.</param>
+    /// <param name="onEtcd">Whether to use a dedicated external etcd. Null defers to <see cref="TestStore"/>.</param>
+    /// <param name="flags">Additional flags for every server.</param>
     public static async Task<ServerGroup> StartAsync(
         Scratch scratch, int count, bool? onEtcd = null, params string[] flags)
     {
@@ -87,7 +86,7 @@ public sealed class ServerGroup : IAsyncDisposable
         }
 
         var members = string.Join(',', _peerPorts.Select((port, at) => $"s{at}=127.0.0.1:{port}"));
-        // One server makes the cluster, at its first start; the others ask it.
+        // One server bootstraps the cluster on its first start, and the others join it.
         string[] state = index == 0
             && !Directory.Exists(Path.Combine(_scratch["s0"], "store")) ? ["--initial-cluster-state", "new"] : [];
         _servers[index] =
@@ -98,7 +97,7 @@ public sealed class ServerGroup : IAsyncDisposable
                 .. _flags]);
     }
 
-    /// <summary>An agent that is told of one server only.</summary>
+    /// <summary>Starts an agent that is configured with only one server's address.</summary>
     public void StartAgent(int server, params string[] arguments) =>
         _agent = BinaryProcess.Start(
             _scratch.DirectoryPath, ["agent", "--kubeconfig", KubeConfig(server),
@@ -113,7 +112,7 @@ public sealed class ServerGroup : IAsyncDisposable
         _servers[index] = null;
     }
 
-    /// <summary>Which server leads, as the members say; waits until one does.</summary>
+    /// <summary>Waits until the members report a leader, and returns its index.</summary>
     public async Task<int> LeaderAsync(TimeSpan deadline)
     {
         var clock = Stopwatch.StartNew();

@@ -3,8 +3,9 @@ namespace ControlPlane.Harness;
 /// <summary>The store that the servers under test use.</summary>
 public static class TestStore
 {
-    /// <summary><c>CONTROLPLANE_TEST_STORE=etcd dotnet test …</c> gives each of them a real etcd instead of a log of
-    /// their own.</summary>
+    /// <summary>
+    /// <c>CONTROLPLANE_TEST_STORE=etcd dotnet test …</c> runs the servers on a real etcd instead of the embedded store.
+    /// </summary>
     public static bool IsEtcd { get; } = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_STORE") switch
     {
         null or "" or "own" => false,

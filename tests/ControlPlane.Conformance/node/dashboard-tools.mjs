@@ -27,7 +27,7 @@ page.on("console", (message) => message.text().includes("Content Security Policy
 page.on("request", (request) => requested.push(request.url()));
 
 const commands = {
-  // Loads a page anew, even if only the fragment differs.
+  // Reloads the page, even if only the fragment differs.
   async open(address) {
     const url = new URL(address, page.url()).href;
     await page.goto("about:blank");

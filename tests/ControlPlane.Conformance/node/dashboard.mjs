@@ -1,5 +1,5 @@
 // Drives the dashboard in a real Chromium.
-// usage: node dashboard.mjs CHROMIUM LOGIN-LINK FOLDER
+// usage: node dashboard.mjs CHROMIUM LOGIN-LINK DIRECTORY
 // Reads commands from the test on standard input, one per line after its number, and responds to each with
 // `done NUMBER COMMAND in N ms` or `FAILED NUMBER COMMAND: why`.
 //   see TEXT            waits until the page shows it
@@ -21,7 +21,7 @@
 //   absent TEXT         the page does not contain it, not even hidden
 //   choose OPTION       selects an option in the page's first drop-down list
 //   log-in LINK         logs in as another user
-//   picture NAME        saves a screenshot in FOLDER
+//   picture NAME        saves a screenshot in DIRECTORY
 import { createRequire } from "node:module";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";

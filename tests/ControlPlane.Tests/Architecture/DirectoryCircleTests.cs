@@ -2,10 +2,14 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>Folders of a project do not use each other in a circle, so that each can be read without the ones above it.
-/// The root of a project is a folder like the others.</summary>
-/// <remarks>Reads names in the sources, not in comments: a name counts as a use when a type of that name stands in
-/// another folder of the project that the file can see.</remarks>
+/// <summary>
+/// The directories of a project, including its root, have no dependency cycles, so each can be read without its
+/// dependents.
+/// </summary>
+/// <remarks>
+/// Scans the source without its comments. A name counts as a dependency if a type of that name is declared in another
+/// directory of the project and is visible to the file.
+/// </remarks>
 public sealed partial class DirectoryCircleTests
 {
     public static TheoryData<string> Projects() =>
@@ -37,7 +41,7 @@ public sealed partial class DirectoryCircleTests
         CircleIn(UsesIn(
             [.. Repository.Files($"src/{project}", ".cs").Select(path => new Source(path, Repository.Read(path)))]));
 
-    /// <summary>One use for each pair of folders: the first that the sources show.</summary>
+    /// <summary>Returns the first use for each pair of directories.</summary>
     private static List<Use> UsesIn(IReadOnlyList<Source> sources)
     {
         var homes = sources
@@ -48,7 +52,7 @@ public sealed partial class DirectoryCircleTests
             .DistinctBy(use => (use.From, use.To)).OrderBy(use => use.From, StringComparer.Ordinal)];
     }
 
-    /// <summary>The shortest circle, one use a line; empty when there is none.</summary>
+    /// <summary>Returns the shortest cycle, one use per line, or nothing if there is none.</summary>
     private static IReadOnlyList<string> CircleIn(IReadOnlyList<Use> uses)
     {
         var circles = uses.Select(use => use.From).Distinct().Select(start => WayBack(start, uses)).OfType<List<Use>>();

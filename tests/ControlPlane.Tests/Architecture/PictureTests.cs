@@ -3,7 +3,7 @@ using System.Xml.Linq;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>The picture in docs/internals/architecture.md is the truth about which project knows which.</summary>
+/// <summary>The diagram in docs/internals/architecture.md matches the project references.</summary>
 public sealed partial class PictureTests
 {
     [Fact]

@@ -3,8 +3,10 @@ using System.Reflection.PortableExecutable;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>Reads the built assemblies of the pure projects: what they do not name, they cannot do. This sees
-/// <c>lock</c> and <c>async</c>, which the analyzer does not.</summary>
+/// <summary>
+/// Scans the compiled pure projects for references to banned APIs. Unlike the analyzer, this detects <c>lock</c> and
+/// <c>async</c>.
+/// </summary>
 public sealed class PurityTests
 {
     private static readonly string[] BannedNamespaces =
@@ -53,7 +55,7 @@ public sealed class PurityTests
     [Fact]
     public void The_test_sees_impurity_where_it_is()
     {
-        // The disk project must be caught by the same eyes, or the eyes are blind.
+        // A positive control: the same scan must flag the project that does disk I/O.
         Assert.Contains(Names(Path.Combine(AppContext.BaseDirectory, "ControlPlane.Wal.dll")), IsBanned);
     }
 
@@ -79,7 +81,7 @@ public sealed class PurityTests
         return names.Where(name => !IsMemberOfType(name, names));
     }
 
-    // "System.IO.Stream.Read" is covered by the judgement on "System.IO.Stream".
+    // "System.IO.Stream.Read" is covered by the rule for "System.IO.Stream".
     private static bool IsMemberOfType(string name, List<string> names) =>
         !BannedMembers.Contains(name) && name.LastIndexOf('.') is > 0 and var dot && names.Contains(name[..dot]);
 

@@ -2,10 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>One name means one thing, in all projects.</summary>
+/// <summary>Type names are unique across all projects.</summary>
 public sealed partial class TypeNameTests
 {
-    // The same thing, written twice on purpose: one project must not know the other.
+    // Duplicated on purpose, because one project must not reference the other.
     private static readonly string[] DoubledOnPurpose =
         ["HardState", "Lease", "NoSignals", "Role", "Taint", "Toleration"];
 

@@ -1,6 +1,6 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>All changes there ever were, by revision and key.</summary>
+/// <summary>The complete history of changes, by revision and key.</summary>
 public sealed class ChangeHistory
 {
     private readonly SortedDictionary<long, SortedDictionary<string, string?>> _revisions = [];
@@ -10,8 +10,8 @@ public sealed class ChangeHistory
 
     public long LastRevision => _revisions.Count == 0 ? 0 : _revisions.Keys.Last();
 
-    /// <summary>Adds what one source says; sources may overlap.</summary>
-    /// <returns>Null, or how it contradicts what another source said.</returns>
+    /// <summary>Adds what one source reported. Sources may overlap.</summary>
+    /// <returns>Null, or a description of the conflict with another source.</returns>
     public string? Add(KeyChange change)
     {
         if (!_revisions.TryGetValue(change.Revision, out var keys))

@@ -1,7 +1,6 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>The behaviour of one key when its calls come one after the other. States are numbers that the specification
-/// gives out.</summary>
+/// <summary>The sequential specification of one key. States are numbers that it assigns.</summary>
 internal interface ISpecification
 {
     const int Impossible = -1;
@@ -9,7 +8,7 @@ internal interface ISpecification
     int Initial { get; }
 
     /// <param name="state">The state before.</param>
-    /// <param name="call">A position in the list the specification was made for.</param>
-    /// <returns>The state after, or <see cref="Impossible"/> when the call could not have ended as it did.</returns>
+    /// <param name="call">An index into the specification's list of calls.</param>
+    /// <returns>The next state, or <see cref="Impossible"/> if the call's outcome is invalid in this state.</returns>
     int Apply(int state, int call);
 }

@@ -1,16 +1,16 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>Decides whether a history could have been produced by one copy of the data that does one thing at a
-/// time.</summary>
-/// <remarks>Pure. Each key is checked alone, so the cost grows with the number of calls that overlap on one key, not
-/// with the length of the run: give keys few clients and short lives.</remarks>
+/// <summary>Checks whether a history is linearizable.</summary>
+/// <remarks>
+/// Pure. Keys are checked separately, so the cost grows with the number of concurrent calls on one key, not with the
+/// length of the run. Use short-lived keys with few clients.
+/// </remarks>
 public static class LinearizabilityChecker
 {
-    // A million configurations are about 60 MB and a second; a key that needs more has too many clients to be judged at
-    // all.
+    // A million configurations take about 60 MB and a second. A key that needs more has too many clients to check.
     private const int ConfigurationCountMax = 4_000_000;
 
-    /// <param name="configurationCountMax">Give up on a key after so many states of the search.</param>
+    /// <param name="configurationCountMax">The maximum number of search states per key.</param>
     public static Verdict Check(IEnumerable<Call> history, int configurationCountMax = ConfigurationCountMax)
     {
         var keyCount = 0;
@@ -31,7 +31,7 @@ public static class LinearizabilityChecker
         return new Verdict.Linearizable(keyCount, callCount);
     }
 
-    /// <summary>For calls of one key; null: given up.</summary>
+    /// <summary>Checks the calls of one key. Returns null if the search reaches its limit.</summary>
     internal static bool? IsLinearizable(
         IReadOnlyCollection<Call> calls, int configurationCountMax = ConfigurationCountMax)
     {

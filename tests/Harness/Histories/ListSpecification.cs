@@ -1,8 +1,9 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>A list grows at its end. The longest list that a client saw tells the order of its elements, so that the
-/// state is a length and the search has nothing to guess (the idea of Elle, Kingsbury and Alvaro 2020: let the data
-/// name its order).</summary>
+/// <summary>
+/// An append-only list. The longest observed list determines the order of its elements, so the state is only a length
+/// and the search need not guess the order (as in Elle, Kingsbury and Alvaro 2020).
+/// </summary>
 internal sealed class ListSpecification : ISpecification
 {
     private readonly IReadOnlyList<string> _order;
@@ -19,8 +20,7 @@ internal sealed class ListSpecification : ISpecification
 
     public int Initial => 0;
 
-    // Beyond the longest list that was seen, order does not matter: no read comes after. One state stands for all of
-    // them.
+    // One state represents all lists beyond the longest observed one, because no read depends on their order.
     private int Beyond => _order.Count + 1;
 
     public int Apply(int state, int call)
@@ -32,8 +32,9 @@ internal sealed class ListSpecification : ISpecification
             : state == step.Length ? state : ISpecification.Impossible;
     }
 
-    /// <summary>Without what explains nothing: refused calls, reads without answer, and appends of unknown outcome that
-    /// no client saw.</summary>
+    /// <summary>
+    /// Drops irrelevant calls: rejected ones, reads without a response, and unobserved appends of unknown outcome.
+    /// </summary>
     public static List<Call> Relevant(IReadOnlyCollection<Call> calls)
     {
         var seen = calls.Select(call => call.Outcome)

@@ -1,10 +1,12 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>Looks for an order of one key's calls that keeps real time and that the specification allows.</summary>
-/// <remarks>Wing and Gong 1993 with the memory of Lowe 2017: depth first over "which open call takes effect next",
-/// never twice from the same set of calls and the same state. Iterative, so that a long history needs no deep stack. A
-/// set is remembered as the sum (xor) of one random 128-bit word for each call; two sets with one sum would make the
-/// search miss an order, with a chance below 2⁻⁸⁰ for the million configurations it visits at most.</remarks>
+/// <summary>Searches for an order of one key's calls that respects real time and the specification.</summary>
+/// <remarks>
+/// Wing and Gong 1993 with the memoization of Lowe 2017: a depth-first search over which pending call takes effect
+/// next, which visits each pair of call set and state once. It is iterative, so a long history needs no deep stack. A
+/// set is hashed as the XOR of one random 128-bit word per call. A collision could hide an order, with a probability
+/// below 2⁻⁸⁰ for the maximum of a million configurations.
+/// </remarks>
 internal sealed class OrderSearch
 {
     private const int Head = 0;
@@ -24,7 +26,7 @@ internal sealed class OrderSearch
         Link();
     }
 
-    /// <returns>Whether there is an order; null: given up after that many configurations.</returns>
+    /// <returns>Whether an order exists, or null if the search reaches its limit.</returns>
     public bool? Run(int configurationCountMax)
     {
         var state = _specification.Initial;
@@ -34,8 +36,8 @@ internal sealed class OrderSearch
         {
             if (node == Head || IsReturn(node))
             {
-                // The call of this answer must take effect before anything that begins later, and it cannot: undo the
-                // last step and try the next call.
+                // This response's call must take effect before any call that starts later, but it cannot. Backtrack and
+                // try the next call.
                 if (!_taken.TryPop(out var last)) return false;
                 (node, state) = (InvocationOf(last.Call), last.State);
                 sum ^= WordOf(last.Call);
@@ -86,8 +88,8 @@ internal sealed class OrderSearch
     private long TimeOf(int node) =>
         IsReturn(node) ? _calls[CallAt(node)].ReturnedMicroseconds : _calls[CallAt(node)].InvokedMicroseconds;
 
-    // Calls and answers in the order of time, in a ring around Head; at one time calls come first, so that what may
-    // have overlapped overlaps.
+    // Invocations and responses in time order, in a circular list around Head. Invocations come first on a tie, so that
+    // calls that may have overlapped count as concurrent.
     private void Link()
     {
         var nodes = new List<int>(2 * _calls.Count);
@@ -119,7 +121,7 @@ internal sealed class OrderSearch
         _openReturns--;
     }
 
-    // In the reverse order of TakeOut: each node still knows its neighbours of then.
+    // Must run in the reverse order of TakeOut, because each node still links to its former neighbors.
     private void PutBack(int call)
     {
         if (Returns(call))

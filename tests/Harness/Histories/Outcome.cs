@@ -1,19 +1,19 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>The client's knowledge after a call.</summary>
+/// <summary>The result of a call, as the client observed it.</summary>
 public abstract record Outcome
 {
     private Outcome()
     {
     }
 
-    /// <summary>A write, a compare-and-set or an append took effect between the call and the answer.</summary>
+    /// <summary>A write, compare-and-set or append took effect between the invocation and the response.</summary>
     public sealed record Done : Outcome
     {
         public override string ToString() => "done";
     }
 
-    /// <summary>A read saw this value; or a compare-and-set did not hold, because it saw this value.</summary>
+    /// <summary>A read returned this value, or a compare-and-set failed because it found this value.</summary>
     public sealed record Found(string? Value) : Outcome
     {
         public override string ToString() => $"found {Text.Of(Value)}";

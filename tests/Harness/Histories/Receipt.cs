@@ -1,6 +1,6 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>An event that a watcher was told, or an action of its own, in the order it happened.</summary>
+/// <summary>An entry in a watcher's log: an event that it received, or an action that it took.</summary>
 public abstract record Receipt
 {
     private Receipt()
@@ -9,13 +9,15 @@ public abstract record Receipt
 
     public sealed record Changed(KeyChange Change) : Receipt;
 
-    /// <summary>"You have everything up to this revision."</summary>
+    /// <summary>A progress notification: all events up to this revision were delivered.</summary>
     public sealed record Progress(long Revision) : Receipt;
 
-    /// <summary>The watcher lost its stream and asked again, from this revision.</summary>
+    /// <summary>The watcher lost its stream and resumed from this revision.</summary>
     public sealed record Resumed(long FromRevision) : Receipt;
 
-    /// <summary>"What you want is gone; the oldest that can be had is this." The watcher goes on with
-    /// <see cref="Resumed"/>.</summary>
+    /// <summary>
+    /// The requested revision was compacted, and this is the oldest available one. The watcher continues with
+    /// <see cref="Resumed"/>.
+    /// </summary>
     public sealed record Compacted(long FloorRevision) : Receipt;
 }

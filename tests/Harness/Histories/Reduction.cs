@@ -1,14 +1,14 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>Makes a history that has no order small enough to be read.</summary>
+/// <summary>Shrinks a non-linearizable history to a readable counterexample.</summary>
 internal static class Reduction
 {
-    /// <param name="calls">Of one key; no order explains them.</param>
-    /// <returns>Some of them, still without an order, in the order of their calls.</returns>
+    /// <param name="calls">The non-linearizable calls of one key.</param>
+    /// <returns>A subset that is still not linearizable, in invocation order.</returns>
     public static IReadOnlyList<Call> Of(IReadOnlyList<Call> calls)
     {
         var kept = ShortestPrefix(calls);
-        // Large parts first: what contradicts each other is mostly close together.
+        // Remove large chunks first, because conflicting calls are usually close together.
         for (var size = (kept.Count + 1) / 2; size > 0; size /= 2)
         {
             for (var start = 0; start < kept.Count;)
@@ -25,7 +25,7 @@ internal static class Reduction
         return [.. kept.Where(call => call.Outcome is not Outcome.Rejected).OrderBy(call => call.InvokedMicroseconds)];
     }
 
-    // What has an order has one at every earlier time too, so the first time without one can be found by halving.
+    // Every prefix of a linearizable history is linearizable, so a binary search finds the first violation.
     private static List<Call> ShortestPrefix(IReadOnlyList<Call> calls)
     {
         var times = calls.Select(call => call.ReturnedMicroseconds)
@@ -44,8 +44,8 @@ internal static class Reduction
     private static List<Call> At(IEnumerable<Call> calls, long time) =>
         [.. calls.Where(call => call.InvokedMicroseconds <= time).Select(call => call.SeenAt(time))];
 
-    // Leaving a read out never spoils an order. Leaving a write out spoils none when everybody who saw its value is
-    // left out as well. Appends stay: every later read sees them.
+    // Removing a read preserves linearizability. So does removing a write together with all calls that observed its
+    // value. Appends stay, because every later read observes them.
     private static List<Call> Without(List<Call> calls, IEnumerable<Call> dropped)
     {
         var left = new HashSet<Call>(calls, ReferenceEqualityComparer.Instance);

@@ -1,6 +1,6 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>A register holds one value, or nothing at first.</summary>
+/// <summary>A register that holds one value and is initially empty.</summary>
 internal sealed class RegisterSpecification : ISpecification
 {
     private const int Nothing = 0;
@@ -19,9 +19,10 @@ internal sealed class RegisterSpecification : ISpecification
         return step.Written ?? state;
     }
 
-    /// <summary>Without what explains nothing. An unknown write that no client saw may as well not have happened:
-    /// leaving it out of an order that has it changes the state only where no client looked. Each one that stays is a
-    /// candidate at every later step of the search.</summary>
+    /// <summary>
+    /// Drops irrelevant calls. An unobserved write of unknown outcome can be dropped, because that changes only states
+    /// that no client read. Each one that remains is a candidate at every later step of the search.
+    /// </summary>
     public static List<Call> Relevant(IEnumerable<Call> calls)
     {
         var kept = calls.Where(call => call.Outcome is not Outcome.Rejected
@@ -37,7 +38,7 @@ internal sealed class RegisterSpecification : ISpecification
         }
     }
 
-    /// <summary>The value that must have been there for the call to end as it did.</summary>
+    /// <summary>The value that the register must have held for the call to have its outcome.</summary>
     public static (bool IsSeen, string? Value) SeenValue(Call call) => call switch
     {
         { Outcome: Outcome.Found found } => (true, found.Value),
@@ -70,8 +71,8 @@ internal sealed class RegisterSpecification : ISpecification
         return _numbers.Count;
     }
 
-    /// <param name="Required">The state there must be; null: any.</param>
-    /// <param name="Excluded">A state there must not be.</param>
-    /// <param name="Written">The state afterwards; null: unchanged.</param>
+    /// <param name="Required">The required state, or null for any.</param>
+    /// <param name="Excluded">A state in which the call is invalid.</param>
+    /// <param name="Written">The next state, or null if it is unchanged.</param>
     private readonly record struct Step(int? Required, int? Excluded, int? Written);
 }

@@ -1,6 +1,6 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>The spelling of values in messages.</summary>
+/// <summary>Formats values for messages.</summary>
 internal static class Text
 {
     public static string Of(string? value) => value is null ? "nothing" : $"\"{value}\"";

@@ -12,8 +12,8 @@ public abstract record Verdict
         public override string ToString() => $"linearizable: {CallCount} calls on {KeyCount} keys";
     }
 
-    /// <param name="Key">The first key, by name, that has no order.</param>
-    /// <param name="Calls">Few that have none: what could be left out without finding one was left out.</param>
+    /// <param name="Key">The first key, by name, that is not linearizable.</param>
+    /// <param name="Calls">A reduced counterexample.</param>
     public sealed record NotLinearizable(string Key, IReadOnlyList<Call> Calls) : Verdict
     {
         public override string ToString() =>
@@ -21,7 +21,7 @@ public abstract record Verdict
             string.Concat(Calls.Select(call => $"  {call}\n"));
     }
 
-    /// <summary>The search was given up: too many calls overlap.</summary>
+    /// <summary>The search reached its limit, because too many calls overlap.</summary>
     public sealed record Undecided(string Key, int CallCount, int ConfigurationCountMax) : Verdict
     {
         public override string ToString() => $"key {Key}: undecided after {ConfigurationCountMax} configurations "

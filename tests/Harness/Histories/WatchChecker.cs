@@ -1,13 +1,13 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>Decides whether a watcher was told the truth, the whole truth, in order and once.</summary>
+/// <summary>Checks that a watcher received exactly the changes that happened, in order and once each.</summary>
 /// <remarks>Pure. Changes of one revision may come in any order among themselves.</remarks>
 public static class WatchChecker
 {
     /// <param name="watch">The watcher.</param>
-    /// <param name="history">All changes; the checker takes them as true.</param>
+    /// <param name="history">All changes, which the checker trusts.</param>
     /// <param name="compactedRevision">The highest revision ever compacted; 0: none was.</param>
-    /// <returns>Null when every promise was kept, else the first that was not, with the watcher's name.</returns>
+    /// <returns>The first violation, with the watcher's name, or null if there is none.</returns>
     public static string? Check(WatchRecord watch, ChangeHistory history, long compactedRevision = 0)
     {
         var promise = new Walk(watch, history, compactedRevision).Run();
@@ -55,7 +55,7 @@ public static class WatchChecker
                 ? ReachedThrough(through, $"ended at revision {through}") : null;
         }
 
-        // All changes of one revision that came without anything between them.
+        // Consecutive changes of one revision.
         private string? TakeRevision(ref int at)
         {
             var revision = ((Receipt.Changed)_watch.Receipts[at]).Change.Revision;
@@ -136,7 +136,7 @@ public static class WatchChecker
 
         private void Seek(long revision)
         {
-            // What is asked for again may come again.
+            // Revisions that are requested again may be delivered again.
             _asked = revision;
             _lastRevision = 0;
             while (_position > 0 && _expected[_position - 1].Revision >= revision) _position--;

@@ -1,14 +1,15 @@
 namespace ControlPlane.Harness.Histories;
 
-/// <summary>The revisions that some watcher followed: all but those that every watcher was told are compacted, and
-/// those that no watcher has reached.</summary>
-/// <remarks>Pure. A write that was acknowledged at a revision without a watcher is judged by the reads of its key
-/// alone.</remarks>
+/// <summary>
+/// The revisions that some watcher covered. Excludes those that were reported to every watcher as compacted, and those
+/// that no watcher has reached.
+/// </summary>
+/// <remarks>Pure. A write acknowledged at an uncovered revision is checked only by the reads of its key.</remarks>
 public sealed class WatchCoverage
 {
     private readonly IReadOnlyList<Range> _ranges;
 
-    /// <param name="watches">All of them follow the same keys.</param>
+    /// <param name="watches">Watches of the same keys.</param>
     public WatchCoverage(IEnumerable<WatchRecord> watches) => _ranges = [.. watches.SelectMany(RangesOf)];
 
     public bool Includes(long revision) => _ranges.Any(range => range.From <= revision && revision <= range.Through);

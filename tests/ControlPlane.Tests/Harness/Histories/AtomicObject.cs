@@ -2,18 +2,21 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Tests.Harness.Histories;
 
-/// <summary>Histories of clients that talk to one register or one list that really does one thing at a time, somewhere
-/// between call and answer.</summary>
+/// <summary>
+/// Generates linearizable histories of one register or list: each call takes effect atomically between its invocation
+/// and its response.
+/// </summary>
 internal sealed class AtomicObject(Random random)
 {
     private const string Key = "k";
 
     /// <param name="clientCount">Each has one call open at a time.</param>
-    /// <param name="callCount">Of all clients together.</param>
+    /// <param name="callCount">The total for all clients.</param>
     /// <param name="isList">Appends and reads, else reads, writes and compare-and-set.</param>
-    /// <param name="unknownRandom">How often an answer is lost; half of those calls take effect, some of them much
-    /// later.</param>
-    /// <param name="valueCount">Values are drawn from so many; null: every written value is unique.</param>
+    /// <param name="unknownRandom">
+    /// The probability that a response is lost. Half of those calls take effect, some of them much later.
+    /// </param>
+    /// <param name="valueCount">The number of distinct values, or null to make every written value unique.</param>
     public List<Call> History(int clientCount, int callCount, bool isList, double unknownRandom, int? valueCount = null)
     {
         var planned = new List<Planned>();

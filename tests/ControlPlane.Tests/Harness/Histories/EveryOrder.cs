@@ -2,8 +2,10 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Tests.Harness.Histories;
 
-/// <summary>The plain twin of the checker: tries every order of every choice of the unknown calls. For seven calls at
-/// most.</summary>
+/// <summary>
+/// A brute-force oracle for the checker: tries every order with every subset of the calls of unknown outcome. For at
+/// most seven calls.
+/// </summary>
 internal static class EveryOrder
 {
     public static bool Explains(IReadOnlyList<Call> calls) =>

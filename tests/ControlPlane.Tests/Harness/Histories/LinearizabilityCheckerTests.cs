@@ -2,8 +2,7 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Tests.Harness.Histories;
 
-/// <summary>The judge of the simulator and the nemesis: it must accept what one copy could have answered, and refuse
-/// everything else.</summary>
+/// <summary>The checker of the simulator and the nemesis must accept exactly the linearizable histories.</summary>
 public sealed class LinearizabilityCheckerTests
 {
     private static readonly Outcome Done = new Outcome.Done();
@@ -198,7 +197,7 @@ public sealed class LinearizabilityCheckerTests
     private static void Reject(params Call[] calls) =>
         Assert.IsType<Verdict.NotLinearizable>(LinearizabilityChecker.Check(calls));
 
-    // Another answer for one call, which may or may not have an explanation.
+    // Change one call's response. The history may or may not remain linearizable.
     private static List<Call> Spoil(List<Call> calls, Random random)
     {
         var at = random.Next(calls.Count);

@@ -2,8 +2,7 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Tests.Harness.Histories;
 
-/// <summary>The judge of watches: ordered, gapless, without repeats, resumable; compaction excuses what it took
-/// away.</summary>
+/// <summary>Watches must be ordered, resumable, and free of duplicates and of gaps other than compaction.</summary>
 public sealed class WatchCheckerTests
 {
     private static readonly KeyChange A1 = new(1, "a", "1");
