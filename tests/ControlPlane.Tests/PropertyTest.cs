@@ -42,4 +42,15 @@ internal static class PropertyTest
     public static void ForAll<T1, T2, T3, T4>(
         this Gen<(T1, T2, T3, T4)> gen, Action<T1, T2, T3, T4> assert, int cases = DefaultCases) =>
         gen.ForAll(value => assert(value.Item1, value.Item2, value.Item3, value.Item4), cases);
+
+    public static void ForAll<T>(
+        this Gen<T> gen, Func<T, bool> holds, int cases = DefaultCases, Func<T, string>? print = null) =>
+        gen.ForAll(value => Assert.True(holds(value)), cases, print);
+
+    public static void ForAll<T1, T2>(this Gen<(T1, T2)> gen, Func<T1, T2, bool> holds, int cases = DefaultCases) =>
+        gen.ForAll(value => holds(value.Item1, value.Item2), cases);
+
+    public static void ForAll<T1, T2, T3>(
+        this Gen<(T1, T2, T3)> gen, Func<T1, T2, T3, bool> holds, int cases = DefaultCases) =>
+        gen.ForAll(value => holds(value.Item1, value.Item2, value.Item3), cases);
 }
