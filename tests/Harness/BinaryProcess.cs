@@ -104,7 +104,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         {
             return await waiter.Task.WaitAsync(deadline);
         }
-        catch (TimeoutException)
+        catch (TimeoutException) when (!waiter.Task.IsFaulted)
         {
             throw new TimeoutException(
                 $"no line with \"{text}\" in {deadline.TotalSeconds} s; output so far:\n{Output}");
@@ -238,7 +238,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         foreach (var waiter in open)
         {
             waiter.TrySetException(
-                new TimeoutException($"the process ended with {_process.ExitCode}; it said:\n{Output}"));
+                new TimeoutException($"the process exited with {_process.ExitCode}; its output:\n{Output}"));
         }
     }
 

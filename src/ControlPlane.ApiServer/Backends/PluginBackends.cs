@@ -67,8 +67,7 @@ internal sealed class PluginBackends(TimeProvider time)
         PluginStream? stream = null;
         try
         {
-            stream = await FindAsync(plugin, either.Token)
-                ?? throw new BackendException($"plug-in {plugin} is not running, or cannot reach this server");
+            stream = await FindAsync(plugin, either.Token) ?? throw NotRunning();
             stream.Calls[id] = response;
             if (!stream.Lines.Writer.TryWrite([.. Encoding.UTF8.GetBytes(head), .. json.Span, .. "}\n"u8]))
             {
@@ -80,12 +79,15 @@ internal sealed class PluginBackends(TimeProvider time)
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new BackendException($"plug-in {plugin} did not respond within {timeout.TotalSeconds} s");
+            throw stream is null ? NotRunning()
+                : new BackendException($"plug-in {plugin} did not respond within {timeout.TotalSeconds} s");
         }
         finally
         {
             stream?.Calls.TryRemove(id, out _);
         }
+
+        BackendException NotRunning() => new($"plug-in {plugin} is not running, or cannot reach this server");
     }
 
     private async Task<PluginStream?> FindAsync(string plugin, CancellationToken cancellationToken)

@@ -207,7 +207,9 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await UseTerminalAsync(kubectl, $"exec -it {_client} -- sh");
         // Keep stdin open, because containerd closes the output when the input ends.
         await using var debug = kubectl.Start($"debug {store} -i --image=tools --target=nginx -- sh".Split(' '));
-        debug.WriteLine("echo $(cat /proc/1/comm) serves $(curl -s localhost); exit");
+        // Attach replays nothing, so keep printing while the output is being connected.
+        debug.WriteLine(
+            "for i in 1 2 3; do echo $(cat /proc/1/comm) serves $(curl -s localhost); sleep 1; done; exit");
         await debug.WaitForLineAsync($"nginx serves {store}.store", Timeout);
         await using var forward = kubectl.Start("port-forward", store, ":80");
         var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Timeout);

@@ -51,7 +51,13 @@ const commands = {
     }
   },
   async style(selector, property, value) {
-    assert.equal(await page.locator(selector).first().evaluate((node, name) => getComputedStyle(node)[name], property), value);
+    // A redraw can detach the element, which then has no style.
+    let found = null;
+    while (found === null) {
+      found = await page.locator(selector).first()
+        .evaluate((node, name) => node.isConnected ? getComputedStyle(node)[name] : null, property);
+    }
+    assert.equal(found, value);
   },
   async drop(file) {
     const dataTransfer = await page.evaluateHandle(([bytes, name]) => {

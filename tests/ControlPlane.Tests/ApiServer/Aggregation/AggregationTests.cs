@@ -213,9 +213,8 @@ public sealed class AggregationTests : IAsyncLifetime
         var (code, response) = await PostAsync(ApiServiceRegistry.Resource.Path(null),
             Service(group, version, reason == "ServiceNotFound" ? "absent" : "backend"));
         Assert.True(code == 201, $"{response}");
-        var stored = await WaitAsync(
-            ApiServiceRegistry.Resource, $"{version}.{group}", one => one.Count("status", "conditions") > 0);
-        Assert.True(stored.Items("status", "conditions").Single().Text("reason") == reason, $"{stored}");
+        await WaitAsync(ApiServiceRegistry.Resource, $"{version}.{group}",
+            one => one.Items("status", "conditions").SingleOrDefault().Text("reason") == reason);
     }
 
     private async Task<JsonObject> WaitAsync(ResourceDescriptor resource, string name, Func<JsonObject, bool> isDone)

@@ -50,10 +50,15 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
         await server.CreateConfigMapAsync(@namespace, "other");
         var version = (await client.GetAsync(new(ConfigMap.Resource, @namespace, "other"), stop.Token)).ResourceVersion;
 
-        while (!next.IsCompleted || events.Current.Revision < version)
+        while (true)
         {
             stop.Token.ThrowIfCancellationRequested();
-            if (next.IsCompleted) next = events.MoveNextAsync().AsTask();
+            if (next.IsCompleted)
+            {
+                if (events.Current.Revision >= version) break;
+                next = events.MoveNextAsync().AsTask();
+            }
+
             Assert.True(client.AskForBookmark(Secret.Resource));
             await Task.Yield();
         }
