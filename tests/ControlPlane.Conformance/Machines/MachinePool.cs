@@ -27,6 +27,9 @@ internal sealed class MachinePool : IAsyncDisposable
     /// <summary>Additional server flags, each preceded by a space.</summary>
     public string ServerFlags { get; set; } = "";
 
+    /// <summary>The time without a heartbeat after which a node is unreachable.</summary>
+    public string NodeGracePeriod { get; init; } = "8s";
+
     public string KubeConfig => Scratch["kubeconfig"];
 
     public string Output => string.Concat(_machines.Select(machine => $"{machine.Key}:\n{machine.Value.Output}"));
@@ -58,7 +61,7 @@ internal sealed class MachinePool : IAsyncDisposable
         var server = BinaryProcess.Start(
             Scratch.DirectoryPath, ($"server --name s --data server --listen {host}:{_port} "
             + $"--peer-listen {peer} --initial-cluster s={peer} --initial-cluster-state new "
-            + $"--node-monitor-grace-period 8s{ServerFlags}").Split(' '));
+            + $"--node-monitor-grace-period {NodeGracePeriod}{ServerFlags}").Split(' '));
         _servers.Push(server);
         await server.WaitForLineAsync("Ready: ", Timeout);
         foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);

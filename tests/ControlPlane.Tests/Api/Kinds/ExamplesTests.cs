@@ -53,11 +53,12 @@ public class ExamplesTests
     // Test agents always run host processes, so no other test would notice a missing annotation.
     [Theory]
     [MemberData(nameof(Examples))]
-    public void An_example_needs_no_registry_unless_it_is_from_the_Kubernetes_documentation(string path)
+    public void An_example_needs_no_registry_unless_it_is_a_tenant_or_from_the_Kubernetes_documentation(string path)
     {
         var text = Repository.Read(path);
-        var isPublished = Path.GetFileName(path) is "pi-job.yaml" or "hello-cronjob.yaml";
-        Assert.Equal(isPublished ? 0 : text.AsSpan().Count(" containers:"),
+        var needsImages = Path.GetFileName(path) is "pi-job.yaml" or "hello-cronjob.yaml"
+            || path.StartsWith("manifests/tenants/", StringComparison.Ordinal);
+        Assert.Equal(needsImages ? 0 : text.AsSpan().Count(" containers:"),
             text.AsSpan().Count("annotations: {controlplane.dev/runtime: process}"));
     }
 
