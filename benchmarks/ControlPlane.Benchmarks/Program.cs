@@ -17,6 +17,7 @@ return await Arguments.RunAsync(async () => args switch
     ["store", .. var words] => await StoreScenario.RunAsync(words),
     ["smoke", ..] => SmokeRun.Run(typeof(Program).Assembly, Console.Out),
     ["scale", .. var words] => await ScaleScenario.RunAsync(words),
+    ["frameworks", .. var words] => await FrameworkScenario.RunAsync(words),
     ["failover", .. var words] => await FailoverScenario.RunAsync(words),
     ["recovery", .. var words] => await RecoveryScenario.RunAsync(words),
     ["rollout", .. var words] => await RolloutScenario.RunAsync(words),

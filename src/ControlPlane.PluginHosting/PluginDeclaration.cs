@@ -46,6 +46,11 @@ internal sealed record PluginDeclaration(JsonObject Document)
         Grant("owns", "status", Change);
         Grant("owns", "scale", Change);
         Grant("watches", "", Read);
+        if (NamesIn("owns").Contains("frameworks.controlplane.dev"))
+        {
+            grants.Add(("controlplane.dev", "offers/response", ["create"]));
+        }
+
         grants.Add(("", "events", ["get", "create", "patch"]));
         const string Extensions = "apiextensions.k8s.io", Definitions = "customresourcedefinitions";
         var defined = Document.Texts("defines");

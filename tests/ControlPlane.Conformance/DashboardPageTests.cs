@@ -24,6 +24,7 @@ public sealed class DashboardPageTests(DevServer server) : IClassFixture<DevServ
             $"see event{Markup}", "absent no pods"]),
         ("/k/example.dev/gadgets", [$"see color{Markup}"]),
         ("/k/core/pods", ["see single"]),
+        ("/queues", ["find #frameworks a[href='/o/controlplane.dev/frameworks/shop/render']", "see Insufficient cpu"]),
     ];
 
     [SlowFact(budgetSeconds: 600)]
@@ -63,6 +64,10 @@ public sealed class DashboardPageTests(DevServer server) : IClassFixture<DevServ
         await browser.DoAsync(
             "open /k/core/configmaps", "see settings", "absent classified", "absent /k/core/secrets",
             "open /packing", "see You do not have permission to list nodes",
+            "open /o/controlplane.dev/queues/production", "see cannot get resource",
+            "open /o/rbac.authorization.k8s.io/clusterroles/view", "see cannot get resource",
+            $"open /o/core/nodes/{Agent.AgentOptions.DefaultNodeName}", "see cannot get resource",
+            "open /o/core/namespaces/shop", "absent data-do", "inspect",
             "open /o/core/secrets/shop/token", "see cannot get resource", "inspect");
     }
 

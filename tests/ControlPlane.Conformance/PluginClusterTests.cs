@@ -128,6 +128,30 @@ public sealed class PluginClusterTests : IDisposable
         Assert.Contains("loaded 1024", await PrintsAsync("WebPage installed", "plugin", "logs", "acme-web-page"));
     }
 
+    [SlowFact(budgetSeconds: 600)]
+    [Trait("Suite", "Long")]
+    public async Task A_new_framework_passes_its_test_and_renders_every_frame_through_offers()
+    {
+        await using var servers = await ServerGroup.StartAsync(_scratch, 1);
+        servers.StartAgent(
+            0, "--simulated-nodes", "2", "--simulated-capacity", "cpu=1", "--simulated-run-seconds", "1");
+        _kubeconfig = servers.KubeConfig(0);
+        await RunAsync("plugin", "new", "framework", "--project");
+        var tested = await BinaryProcess.RunAsync("dotnet", _scratch["framework"], null, ["test"], Timeout);
+        Assert.True(tested.ExitCode == 0 && tested.Output.Contains("succeeded: 1"), tested.ToString());
+
+        await RunAsync("plugin", "new", "framework");
+        await RunAsync("plugin", "add", "framework.cs");
+        await PrintsAsync("Render installed", "plugin", "logs", "framework");
+        using var cluster = new JsonCluster(_kubeconfig);
+        const string Renders = "/apis/example.dev/v1/namespaces/default/renders";
+        await cluster.CreateAsync(
+            Renders, "{apiVersion: example.dev/v1, kind: Render, metadata: {name: film}, spec: {frames: 20}}");
+        await cluster.UntilAsync($"{Renders}/film", render => (int?)render?["status"]?["done"] == 20);
+        await PrintsAsync("Idle", "get", "frameworks");
+        Assert.DoesNotContain("rejected", await RunAsync("plugin", "logs", "framework"));
+    }
+
     private Task DefaultsToAsync(string color) => Eventually.BecomesAsync(async () =>
     {
         var name = $"g-{Guid.NewGuid():N}";

@@ -3,6 +3,11 @@ apiVersion: v1
 kind: Namespace
 metadata: {name: shop, labels: {controlplane.dev/queue: production}, annotations: {note: 'MARKUP'}}
 ---
+apiVersion: controlplane.dev/v1
+kind: Framework
+metadata: {name: render, namespace: shop}
+spec: {resources: {cpu: 10000}, reviveToken: 'MARKUP'}
+---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: gadgets.example.dev}

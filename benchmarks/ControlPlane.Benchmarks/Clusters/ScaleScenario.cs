@@ -83,7 +83,8 @@ internal static class ScaleScenario
             + $"{(agentLater - agent).TotalMicroseconds / heartbeats:0.0} µs of CPU each; {Memory(group)}");
     }
 
-    private static async Task BindAsync(ServerGroup group,
+    /// <returns>The time from the first create until every pod is bound.</returns>
+    public static async Task<TimeSpan> BindAsync(ServerGroup group,
         ApiConnection connection, string prefix, int pods, int writers, bool isApart, CancellationToken stop)
     {
         using var start = await connection.GetAsync(PodsPath + "?limit=1", stop);
@@ -128,6 +129,7 @@ internal static class ScaleScenario
             + $"{(Environment.CpuUsage.TotalTime - ownBefore).TotalMilliseconds / pods:0.000} ms");
         var stolen = (StolenTime() - stolenBefore) / all / Environment.ProcessorCount;
         Console.WriteLine($"CPU steal                  {100 * stolen:0} % of the processors' time");
+        return all;
     }
 
     /// <summary>Returns the CPU steal time of this virtual machine.</summary>
@@ -175,12 +177,15 @@ internal static class ScaleScenario
 
     private static string Mebibytes(long bytes) => $"{bytes / 1048576.0:0} MiB";
 
-    private static string Pod(string prefix, int number, bool isApart) => $$"""
+    public static string RequestsOf(int number) =>
+        $$"""{"cpu":"{{100 + number % 7 * 100}}m","memory":"{{64 << number % 4}}Mi"}""";
+
+    public static string Pod(string prefix, int number, bool isApart) => $$"""
         {"apiVersion":"v1","kind":"Pod","metadata":{"name":"{{prefix}}{{number}}",
         "labels":{"app":"{{prefix}}{{number / AppPods}}"} },
         "spec":{ {{(isApart ? Apart($"{prefix}{number / AppPods}") : "")}}
         "containers":[{"name":"c","image":"busybox","command":["sleep","3600"],
-        "resources":{"requests":{"cpu":"{{100 + number % 7 * 100}}m","memory":"{{64 << number % 4}}Mi"} } }]} }
+        "resources":{"requests":{{RequestsOf(number)}} } }]} }
         """;
 
     private static string Apart(string app) => $$"""

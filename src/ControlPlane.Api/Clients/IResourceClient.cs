@@ -1,4 +1,5 @@
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 
@@ -72,6 +73,13 @@ public interface IResourceClient
     /// </summary>
     /// <returns>One element per binding, in order: null on success, otherwise the error.</returns>
     Task<IReadOnlyList<ApiStatus?>> BindAsync(IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken);
+
+    /// <summary>Accepts or declines an offer.</summary>
+    /// <returns>The closed offer, whose <c>resourceVersion</c> is also that of the new pods.</returns>
+    /// <exception cref="ApiException">409 Conflict if the offer has ended. Any other 4xx leaves it open.</exception>
+    Task<ResourceObject> RespondToOfferAsync(
+        ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(RespondToOfferAsync)}");
 }
 
 /// <summary>Options for list and watch requests.</summary>

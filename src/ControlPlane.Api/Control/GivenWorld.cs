@@ -3,7 +3,9 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
@@ -44,6 +46,24 @@ public sealed class GivenWorld : World, IKnownObjects
     {
         var manifest = item.ToManifest();
         return With(manifest.Resource, (JsonObject)manifest.Document.DeepClone());
+    }
+
+    /// <summary>Returns a copy of this world with an offer for the Framework that a plan has requested.</summary>
+    /// <param name="count">The number of tasks that fit.</param>
+    public GivenWorld WithOffer(
+        IResource owner, string nodeName, int count, IReadOnlyDictionary<string, string>? nodeLabels = null)
+    {
+        var framework = OwnedBy<Framework>(owner).FirstOrDefault() ?? throw new InvalidOperationException(
+            $"{owner.Metadata.Name} has not requested offers: apply a plan with RequestOffers first");
+        var resources = framework.Spec.Resources?.ToDictionary(one => one.Key, one => Enumerable
+            .Repeat(Quantity.Parse(one.Value), count).Aggregate((sum, next) => sum + next).ToString()) ?? [];
+        resources["pods"] = $"{count}";
+        var name = framework.Metadata.Name;
+        return With(new Offer
+        {
+            Metadata = new() { Namespace = framework.Metadata.Namespace, Name = $"{name}-{_revision}" },
+            Spec = new() { Framework = name, NodeName = nodeName, NodeLabels = nodeLabels, Resources = resources },
+        });
     }
 
     /// <summary>Returns the world that results from applying a plan.</summary>
@@ -109,8 +129,30 @@ public sealed class GivenWorld : World, IKnownObjects
         PlanStep.Patch patch when Find(patch.Key) is { } existing => With(
             patch.Key.Resource,
             Patches.Patch.Apply(patch.Kind, existing.ToDocument(), patch.Body, patch.Key.Resource)),
+        PlanStep.Respond respond => AfterResponse(respond.Offer, respond.Response.Pods),
         _ => this,
     };
+
+    private GivenWorld AfterResponse(ResourceKey key, IReadOnlyList<JsonObject> pods)
+    {
+        var offer = Find(key)?.As<Offer>() ?? throw new InvalidOperationException($"{key} was already answered");
+        if (pods.Count > offer.Count)
+        {
+            throw new InvalidOperationException($"{key} is for {offer.Count} tasks, and the plan has {pods.Count}");
+        }
+
+        var world = After(new PlanStep.Delete(key, "", null, null));
+        foreach (var pod in pods.Select(pod => (JsonObject)pod.DeepClone()))
+        {
+            pod.Metadata()["namespace"] = key.Namespace;
+            pod.ObjectOrNew("spec")["nodeName"] = offer.Spec.NodeName;
+            world = world.Find(KeyOf(Pod.Resource, pod)) is { } existing
+                ? throw new InvalidOperationException($"{existing.Key} already exists")
+                : world.With(Pod.Resource, pod);
+        }
+
+        return world;
+    }
 
     private GivenWorld With(ResourceDescriptor resource, JsonObject document)
     {

@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
@@ -80,6 +82,13 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
     /// </param>
     public Interest WatchesDeletions<T>(Func<T, World, IEnumerable<ObjectName>> map) where T : class, IResource<T> =>
         this with { Sources = Sources.Add(new(T.Resource, false, null, (gone, world) => map(gone.As<T>(), world))) };
+
+    /// <summary>
+    /// Makes each primary object a framework: it owns a Framework and pods, and is reconciled when its offers change.
+    /// See <see cref="Plan.RequestOffers"/>.
+    /// </summary>
+    public Interest WithOffers() => Owns<Framework>().Owns<Pod>()
+        .Watches<Offer>(offer => [new(offer.Metadata.Namespace, offer.Spec.Framework)]);
 
     /// <summary>The deprecated name of <c>For</c>.</summary>
     [Obsolete("Use For.")]

@@ -2,8 +2,11 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Control;
 
@@ -65,6 +68,37 @@ public sealed class Plan
         return Add(new PlanStep.Own(
             KeyOf(owner), OwnerReference.To(owner), owner.Metadata.IsBeingDeleted, manifests.MoveToImmutable()));
     }
+
+    /// <summary>
+    /// Requests offers for a namespaced object, by owning a Framework of the same name. Call it on every reconcile. The
+    /// interest must include <see cref="Interest.WithOffers"/>.
+    /// </summary>
+    public Plan RequestOffers<T>(T owner, FrameworkSpec wanted) where T : class, IResource<T> =>
+        Own(owner, new Framework { Spec = wanted });
+
+    /// <summary>
+    /// Creates an owner's pods on an offer's node, all or none, and returns the rest of the offer. If the offer has
+    /// ended, the owner is reconciled again.
+    /// </summary>
+    /// <param name="pods">
+    /// Typed views or manifests. Name each after its work, so that it cannot start twice. None declines the offer.
+    /// </param>
+    public Plan Accept<T>(T owner, Offer offer, params IEnumerable<IResource> pods) where T : class, IResource<T>
+    {
+        var documents = pods.Select(pod => (JsonObject)pod.ToManifest().Document.DeepClone()).ToList();
+        foreach (var pod in documents)
+        {
+            pod.Metadata()["ownerReferences"] =
+                new JsonArray(JsonSerializer.SerializeToNode(OwnerReference.To(owner), KindJson.OwnerReference));
+        }
+
+        return Add(new PlanStep.Respond(KeyOf(offer), new(documents)));
+    }
+
+    /// <summary>Declines an offer.</summary>
+    /// <param name="refuseSeconds">The time during which its node is not offered again. Defaults to 5.</param>
+    public Plan Decline(Offer offer, int? refuseSeconds = null) =>
+        Add(new PlanStep.Respond(KeyOf(offer), new([], refuseSeconds)));
 
     /// <summary>
     /// Calls an external system, such as DNS, a cloud API or a database. The runtime makes the call, stores its result
@@ -296,6 +330,9 @@ public abstract record PlanStep
         /// <summary>The status as the plug-in's record saw it, if the patch was computed from that.</summary>
         internal JsonObject? ViewedStatus { get; init; }
     }
+
+    /// <summary>Accepts or declines an offer.</summary>
+    public sealed record Respond(ResourceKey Offer, OfferResponse Response) : PlanStep;
 
     /// <summary>Calls an external system.</summary>
     /// <param name="Key">Identifies the call among the object's calls.</param>

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 
@@ -41,6 +42,11 @@ public abstract class World
 
     /// <summary>Returns the pods bound to a node, sorted by name. The interest must include pods.</summary>
     public abstract IEnumerable<Pod> PodsOnNode(string nodeName);
+
+    /// <summary>Returns the open offers for an object that has called <see cref="Plan.RequestOffers"/>.</summary>
+    public IEnumerable<Offer> OffersTo(IResource owner) => OwnedBy<Framework>(owner).SelectMany(framework =>
+        All<Offer>(framework.Metadata.Namespace)
+            .Where(offer => offer.IsOpen && offer.Spec.Framework == framework.Metadata.Name));
 
     /// <summary>
     /// Returns the result of a <c>Plan.Call</c> made for this object, or null if the call has not completed or

@@ -14,6 +14,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Devices;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.FlowControl;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
@@ -105,6 +106,8 @@ public static class KindTable
 
         new("certificates.k8s.io/v1/certificatesigningrequests", null, new CertificateSigningRequestRules(),
             "approval", "status"),
+        new("controlplane.dev/v1/frameworks", typeof(Framework), new FrameworkRules(), "status"),
+        new("controlplane.dev/v1/offers", typeof(Offer), new OfferRules(), OfferResponse.Subresource),
         new("controlplane.dev/v1/queues", typeof(Queue), new QueueRules(), "status"),
         new("coordination.k8s.io/v1/leases", typeof(Lease), new LeaseRules()),
         new("discovery.k8s.io/v1/endpointslices", typeof(EndpointSlice), new EndpointSliceRules()),

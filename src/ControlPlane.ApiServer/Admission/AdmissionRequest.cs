@@ -56,6 +56,9 @@ internal class AdmissionRequest(AdmissionTarget target, Caller caller, StoreView
 
     public bool DryRun { get; init; }
 
+    /// <summary>For a pod that accepts an offer, the writes of the pods that precede it. Otherwise null.</summary>
+    public TransactionBuilder? OfferTransaction { get; init; }
+
     /// <summary>Whether the commit removes the object: a delete, or an update that drops the last finalizer.</summary>
     public bool IsRemoval { get; set; }
 

@@ -41,7 +41,7 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
         }
 
         var after = request.IsRemoval ? null : request.Object;
-        foreach (var charge in Charge(context.Values, view, request.Resource, @namespace, request.OldObject, after))
+        foreach (var charge in Charge(context.Values, request, after))
         {
             request.Include(charge);
             request.LockKey ??= @namespace;
@@ -51,25 +51,24 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
     /// <summary>
     /// Returns the quota updates to commit with a write. Empty if no quota counts the object or its usage is unchanged.
     /// </summary>
-    /// <param name="before">The stored object, or null on create.</param>
     /// <param name="after">The new object, or null on delete.</param>
     /// <exception cref="ApiException">
     /// 403 if the object would exceed a quota or omits a resource that a quota requires.
     /// </exception>
     private static IReadOnlyCollection<Replacement> Charge(
-        StoredValueValidator values,
-        StoreView view,
-        ResourceDescriptor resource,
-        string? @namespace,
-        JsonObject? before,
-        JsonObject? after)
+        StoredValueValidator values, AdmissionRequest request, JsonObject? after)
     {
+        var (view, resource, @namespace) = (request.View, request.Resource, request.Namespace);
+        var before = request.OldObject;
         if (@namespace is null || CountOf(view, ResourceQuota.Resource, @namespace) == 0) return [];
         if (before is not null && after is not null && !QuotaUsage.MayDiffer(resource, before, after)) return [];
 
         List<Replacement>? replacements = null;
-        foreach (var (record, quota) in values.All<ResourceQuota>(view, @namespace))
+        foreach (var (record, stored) in values.All<ResourceQuota>(view, @namespace))
         {
+            var charged = request.OfferTransaction?.Pending(record);
+            var quota = charged is null ? stored
+                : StoredObjects.ToObject(ResourceQuota.Resource, charged).As<ResourceQuota>();
             // `Count` includes the quota itself. A transaction cannot both delete a quota and update its usage.
             if (resource == ResourceQuota.Resource && quota.Metadata.Name == before?.Metadata().Text("name")) continue;
             var (previous, next) =
@@ -88,7 +87,7 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
             if (before is null) RequireAmounts(quota, resource, after!);
             if (used.Count == 0) continue;
             RequireWithinQuota(quota, resource, (after ?? before)!.Metadata().Text("name"), increase, used);
-            var document = StoredObjects.ToDocument(record);
+            var document = StoredObjects.ToDocument(charged ?? record);
             var total = document.ObjectOrNew("status").ObjectOrNew("used");
             foreach (var (name, amount) in used) total[name] = amount.ToString();
             (replacements ??= []).Add(new Replacement(record, StoredForm.Encode(document)));

@@ -60,6 +60,11 @@ internal sealed class Authenticator(
         return verified;
     }
 
+    /// <exception cref="ApiException">401 if the token was issued for another service.</exception>
+    public static VerifiedToken RequireAudience(VerifiedToken token) =>
+        token.Audiences.Contains(ServiceAccountTokens.Issuer) ? token
+            : throw ApiErrors.Unauthorized($"the token's audiences do not include {ServiceAccountTokens.Issuer}");
+
     /// <summary>Whether a WebSocket subprotocol carries a bearer token. It must never be echoed.</summary>
     public static bool IsTokenProtocol(string protocol) =>
         protocol.StartsWith(TokenProtocolPrefix, StringComparison.Ordinal);
@@ -93,12 +98,7 @@ internal sealed class Authenticator(
 
     private async ValueTask<Caller> ByTokenAsync(HttpContext http, ReadOnlyMemory<char> token, bool isLongRunning)
     {
-        var verified = await VerifyAsync(token, http.RequestAborted);
-        if (!verified.Audiences.Contains(ServiceAccountTokens.Issuer))
-        {
-            throw ApiErrors.Unauthorized($"the token's audiences do not include {ServiceAccountTokens.Issuer}");
-        }
-
+        var verified = RequireAudience(await VerifyAsync(token, http.RequestAborted));
         if (isLongRunning && verified.Credential is { } credential)
         {
             http.Response.RegisterForDispose(revocations.Watch(credential, http.Abort));

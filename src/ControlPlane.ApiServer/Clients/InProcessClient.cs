@@ -1,8 +1,10 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
@@ -172,6 +174,12 @@ public sealed class InProcessClient : IResourceClient
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
         RunAsync(Bind, () => _pipeline.BindAsync(bindings, RequestOf(WriteQuery.Default), cancellationToken));
+
+    public Task<ResourceObject> RespondToOfferAsync(
+        ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
+        RunAsync(AccessTo("create", offer, OfferResponse.Subresource), () => _pipeline.RespondToOfferAsync(
+            offer, OfferResponse.Parse(Parse(JsonSerializer.SerializeToUtf8Bytes(response.ToDocument())), offer.Name),
+            RequestOf(query), cancellationToken));
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);
 

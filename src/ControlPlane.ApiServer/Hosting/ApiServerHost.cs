@@ -51,6 +51,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private readonly Task _revocations;
     private readonly Task _availability;
     private readonly ExecEndpoint _exec;
+    private readonly Authenticator _authenticator;
     private bool _isStopped;
 
     private ApiServerHost(
@@ -69,6 +70,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         _stopping = stopping;
         _bootstrap = bootstrap;
         _exec = new(sessions, stopping.Token);
+        _authenticator = identities.Authenticator;
         Addresses = addresses;
         Client = new InProcessClient(pipeline);
         Logs = logs;
@@ -197,6 +199,11 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// Returns the user who wrote a revision, or null if the write is too old or went through another server.
     /// </summary>
     public string? WriterOf(long revision) => _pipeline.Writers.Find(revision);
+
+    /// <summary>Returns the user of a bearer token that was presented to another listener.</summary>
+    /// <exception cref="Api.Errors.ApiException">401 if the API would reject it.</exception>
+    public async Task<Caller> AuthenticateAsync(string token, CancellationToken cancellationToken) =>
+        Authenticator.RequireAudience(await _authenticator.VerifyAsync(token.AsMemory(), cancellationToken)).Caller;
 
     /// <summary>
     /// Runs a command with a TTY in a pod, for a <c>v5.channel.k8s.io</c> client. It is authorized and admitted like
@@ -331,6 +338,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             ["log"] = (http, target, _, _) => logEndpoint.ServeAsync(http, target.Key),
             ["portforward"] = (http, target, _, _) => ports.ServeAsync(http, target.Key),
             ["proxy"] = (http, target, _, _) => proxy.ServeAsync(http, target),
+            ["response"] = new OfferEndpoint(pipeline, bodies, responses).ServeAsync,
             ["scale"] = new ScaleEndpoint(pipeline, bodies, responses).ServeAsync,
             ["token"] = new TokenRequestEndpoint(pipeline.Context, identities.Issuer, virtualObjects).ServeAsync,
         };

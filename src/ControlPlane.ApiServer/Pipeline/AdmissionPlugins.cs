@@ -24,6 +24,7 @@ internal static class AdmissionPlugins
         new SecurityLabelAdmission(pipeline.Context.Values),
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new PluginSecretAdmission(),
+        new OfferAdmission(),
 
         // After the built-in checks, and before anything is allocated or charged.
         new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),

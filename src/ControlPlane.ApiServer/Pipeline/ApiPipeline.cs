@@ -3,7 +3,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
@@ -196,6 +198,20 @@ internal sealed class ApiPipeline : IAsyncDisposable
         Write[] writes = [.. bindings.Select(binding => new Binding(Admission, binding, request))];
         await Context.ExecuteAsync(writes, cancellationToken);
         return [.. writes.Select(write => write.Rejection?.Status)];
+    }
+
+    /// <summary>Closes an offer and creates its pods, for which the caller needs the usual permission.</summary>
+    public async Task<ResourceObject> RespondToOfferAsync(
+        ResourceKey offer, OfferResponse response, WriteRequest request, CancellationToken cancellationToken)
+    {
+        if (response.Pods.Count > 0)
+        {
+            Authorizer.Require(request.Caller, AccessRequest.For("create", Pod.Resource, offer.Namespace));
+        }
+
+        var acceptance = new OfferAcceptance(Admission, offer, response, request);
+        await Context.ExecuteAsync(acceptance, cancellationToken);
+        return acceptance.Closed;
     }
 
     /// <summary>Opens a cursor over a resource's changes after a revision. The caller must dispose it.</summary>

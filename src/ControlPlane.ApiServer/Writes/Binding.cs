@@ -97,8 +97,10 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
 
         var nodeName = request.Object.Text("target", "name");
         spec["nodeName"] = nodeName;
+        AssignPorts(pod, request.Object.Text("metadata", "annotations", DynamicPorts.NumbersAnnotation));
         foreach (var (name, value) in request.Object.Object("metadata", "annotations") ?? [])
         {
+            if (name is DynamicPorts.Annotation or DynamicPorts.NumbersAnnotation) continue;
             metadata.ObjectOrNew("annotations")[name] = value?.DeepClone();
         }
 
@@ -114,6 +116,21 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
         return Transaction.PutIf(record.Key, record.Modified, WriteSteps.Encode(pod, Pod.Resource));
     }
 
+    private void AssignPorts(JsonObject pod, string numbers)
+    {
+        var count = DynamicPorts.UnassignedCount(pod);
+        if (count == 0) return;
+        var ports = numbers.Split(',').Select(number => int.TryParse(number, out var port) ? port : 0)
+            .Where(DynamicPorts.Contains).Distinct().ToList();
+        if (ports.Count != count)
+        {
+            throw ApiErrors.BadRequest($"pod {binding.Name} requests {count} ports with {DynamicPorts.Annotation}, and "
+                + $"the binding assigns {ports.Count}; let the default scheduler bind it");
+        }
+
+        DynamicPorts.Assign(pod, ports);
+    }
+
     /// <summary>
     /// The fast path: inserts the node name and the condition into the stored bytes without parsing them.
     /// </summary>
@@ -125,7 +142,7 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
             && pod.Length + binding.NodeName.Length < WriteSteps.SplicedSizeMax
             && pod.IndexOf("nodeName\":"u8) < 0 && pod.IndexOf("conditions"u8) < 0
             && pod.IndexOf("deletionTimestamp"u8) < 0 && pod.IndexOf("persistentVolumeClaim"u8) < 0
-            && pod.IndexOf("volumeClaimTemplate"u8) < 0;
+            && pod.IndexOf("volumeClaimTemplate"u8) < 0 && pod.IndexOf("/host-ports"u8) < 0;
         if (!isPlain || MetadataReader.Uid(pod) != binding.Uid) return null;
         var spec = JsonSearch.Find(pod, "spec"u8);
         var status = JsonSearch.FindBehind(pod, spec, "status"u8);

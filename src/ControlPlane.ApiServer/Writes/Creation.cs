@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
@@ -30,6 +31,9 @@ internal sealed class Creation(
 
     public WriteRequest Request => options;
 
+    /// <inheritdoc cref="AdmissionRequest.OfferTransaction"/>
+    public TransactionBuilder? OfferTransaction { get; init; }
+
     public override ApiException ConflictError() => ApiErrors.TooManyRequests(
         $"{resource.QualifiedName} \"{_result!.Name}\" was not created: its namespace"
             + " is being modified concurrently; try again", 1);
@@ -43,6 +47,7 @@ internal sealed class Creation(
             PathName = name,
             Object = document(),
             DryRun = options.DryRun,
+            OfferTransaction = OfferTransaction,
         };
         if (definition is not null) draft.Include(Replacement.Unchanged(definition));
         WriteSteps.Build(Context, draft);
@@ -58,6 +63,12 @@ internal sealed class Creation(
         var key = ObjectKeys.Of(resource, @namespace, draft.Name);
         if (draft.View.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, draft.Name);
         if (options.OwnerVersion is { } version) draft.Require(OwnerPrecondition.Of(Context, draft, version));
+        if (OfferTransaction is not null)
+        {
+            var node = draft.Document.Text("spec", "nodeName");
+            foreach (var claim in ClaimPlacement.Assign(draft.View, draft.Document, node)) draft.Include(claim);
+        }
+
         Admission.Commit(draft);
         var stored = Encode(draft.Document, resource);
         _result = WriteSteps.ToObject(draft.Document, stored, resource);

@@ -32,7 +32,7 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     public string? LockKey { get; private set; }
 
     /// <summary>Whether the last attempt stopped because <see cref="AdmitAsync"/> must run first.</summary>
-    public bool NeedsAsyncAdmission { get; private set; }
+    public bool NeedsAsyncAdmission { get; protected set; }
 
     /// <summary>True for the server's own follow-up to a write that external services have already admitted.</summary>
     public bool SkipsAsyncAdmission { get; init; }
@@ -84,7 +84,7 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     /// Runs the asynchronous stages and keeps their outcome for as long as the stored object is unchanged. On
     /// rejection, sets <see cref="Rejection"/>.
     /// </summary>
-    public async Task AdmitAsync(StoreView view, CancellationToken cancellationToken)
+    public virtual async Task AdmitAsync(StoreView view, CancellationToken cancellationToken)
     {
         Reset();
         try

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 
@@ -155,6 +156,14 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
             });
         return outcomes;
     }
+
+    public async Task<ResourceObject> RespondToOfferAsync(
+        ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
+        ObjectBytes.Parse(
+            offer.Resource,
+            await connection.FetchAsync(
+                HttpMethod.Post, PathOf(offer, OfferResponse.Subresource) + WriteParameters(query),
+                JsonSerializer.SerializeToUtf8Bytes(response.ToDocument()), cancellationToken: cancellationToken));
 
     private async Task<ResourceList> ListAsync(
         ResourceDescriptor resource, ListQuery query, int? pageSize, CancellationToken cancellationToken)

@@ -6,6 +6,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 
@@ -89,6 +90,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             NameOf(create) is var (@namespace, name) ? new(create.Resource, @namespace, name) : default,
         PlanStep.Delete delete => delete.Key,
         PlanStep.Patch patch => patch.Key,
+        PlanStep.Respond respond => respond.Offer,
         PlanStep.Event eventStep => eventStep.About,
         _ => throw new InvalidOperationException($"unknown step {step}"),
     };
@@ -97,6 +99,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     {
         (PlanStep.Create a, PlanStep.Create b) => a.Resource.Kind == b.Resource.Kind,
         (PlanStep.Delete a, PlanStep.Delete b) => a.Key.Resource.Kind == b.Key.Resource.Kind,
+        (PlanStep.Respond, PlanStep.Respond) => true,
         // Two patches of one object, such as spec and status, must stay in order.
         (PlanStep.Patch a, PlanStep.Patch b) => a.Key.Resource.Kind == b.Key.Resource.Kind
             && a.Subresource == b.Subresource && a.Key != b.Key,
@@ -144,6 +147,11 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                     attempt.RecordWrite(await client.DeleteAsync(delete.Key,
                         new(delete.Propagation, delete.GracePeriodSeconds, delete.Uid, delete.ResourceVersion),
                         cancellationToken));
+                    break;
+                case PlanStep.Respond(var offer, var response):
+                    var closed = await client.RespondToOfferAsync(offer, response, _query, cancellationToken);
+                    attempt.RecordWrite(closed);
+                    if (response.Pods.Count > 0) attempt.RecordRevision(Pod.Resource, closed.ResourceVersion);
                     break;
                 case PlanStep.Event eventStep:
                     events.Record(component, eventStep);
@@ -211,8 +219,12 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                 // Already deleted, or recreated with another UID. Either way the target no longer exists.
                 break;
             case PlanStep.Create { OwnerVersion: not null } when rejection.IsConflict:
+            case PlanStep.Respond when rejection.IsConflict:
             case PlanStep.Patch when rejection.IsNotFound || rejection.IsConflict:
                 attempt.MarkOutdated();
+                break;
+            case PlanStep.Respond respond:
+                attempt.RecordRejection(respond.Offer, rejection.Status, isCreate: false);
                 break;
             case PlanStep.Patch patch:
                 attempt.RecordRejection(patch.Key, rejection.Status, isCreate: false);
@@ -279,10 +291,12 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             : _isOutdated ? new PlanOutcome.Outdated(_writes)
             : new PlanOutcome.Succeeded(_writes);
 
+        public void RecordRevision(ResourceDescriptor resource, long revision) =>
+            _writes.AddOrUpdate(resource.Kind, revision, (_, highest) => Math.Max(highest, revision));
+
         public void RecordWrite(ResourceObject written, string? before = null)
         {
-            _writes.AddOrUpdate(written.Resource.Kind, written.ResourceVersion,
-                (_, highest) => Math.Max(highest, written.ResourceVersion));
+            RecordRevision(written.Resource, written.ResourceVersion);
             if (before is not null)
             {
                 _versions[(written.Key, before)] = written.ResourceVersion.ToString(CultureInfo.InvariantCulture);

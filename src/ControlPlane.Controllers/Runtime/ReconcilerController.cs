@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Text;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 
@@ -40,7 +41,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         _primary = context.Informers.For(interest.Primary);
         _informers = [_primary, .. interest.Sources.Select(source => context.Informers.For(source.Resource))
             .Where(informer => informer != _primary).Distinct()];
-        _triggers = [_primary, .. interest.Sources.Where(source => source.IsOwned)
+        _triggers = [_primary, .. interest.Sources.Where(source => source.IsOwned || source.Resource == Offer.Resource)
             .Select(source => context.Informers.For(source.Resource))];
         _current = [.. interest.Sources.Where(source => source.IsCurrent)
             .Select(source => context.Informers.For(source.Resource))];

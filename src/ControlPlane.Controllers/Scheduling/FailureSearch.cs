@@ -54,7 +54,8 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
             new GangReservation(time).Update(state, gang => chooser.TryPreemptFor(state, gang, evictions));
             var (explanations, shares) = (new Dictionary<PodClass, FitDiagnosis>(), new QueueShares(state));
             foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, shares);
-            QueueStatusWriter.Of(state);
+            QueueStatuses.Of(state);
+            FrameworkStatuses.Of(state);
             return false;
         }
         catch (Exception)

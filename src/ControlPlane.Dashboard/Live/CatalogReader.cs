@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
@@ -76,6 +77,7 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             { About: { } key } when key.Namespace is not null || key.Resource == Namespace.Resource =>
                 (catalog.Listable.Where(kind => kind.IsNamespaced), key.Namespace ?? key.Name),
             { About: not null } => (catalog.Listable, null),
+            { Tab: "Queues" } => ([Framework.Resource, Offer.Resource], null),
             { Tab: "Resources" } => (catalog.Listable, view.Namespace),
             _ => ([], null),
         };

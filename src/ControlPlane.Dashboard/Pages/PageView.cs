@@ -136,7 +136,11 @@ public sealed record PageView(
             ],
             "/work" => [new("work", typeof(WorkloadTable))],
             "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
-            "/queues" => [new("shares", typeof(QueueTable)), new("waiting", typeof(PendingPods))],
+            "/queues" =>
+            [
+                new("shares", typeof(QueueTable)), new("frameworks", typeof(FrameworkTable)),
+                new("waiting", typeof(PendingPods)),
+            ],
             "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
             "/packing" => [new("packing", typeof(PackingView))],
             "/resources" => [new("index", typeof(KindIndex))],

@@ -20,6 +20,11 @@ public sealed class NodeTable
     /// </summary>
     public const string HostPortPrefix = "hostPort/";
 
+    /// <summary>The column that counts the ports of the dynamic range, which is the same on every node.</summary>
+    public const string DynamicPortsName = HostPortPrefix + "any/dynamic";
+
+    public const int DynamicPortCount = 1000;
+
     /// <summary>
     /// The GPU column, in milli-GPUs. A pod requests either less than 1000 of one GPU, or whole GPUs.
     /// </summary>
@@ -86,7 +91,7 @@ public sealed class NodeTable
     public long CapacityVersion { get; private set; } = 1;
 
     /// <summary>
-    /// Returns a resource's column, creating it on first use. A new column is all zeros, or all ones for a host port.
+    /// Returns a resource's column, creating it on first use. A new column is all zeros, except for host ports.
     /// </summary>
     public int ResourceId(string name)
     {
@@ -97,12 +102,13 @@ public sealed class NodeTable
         _resourceNames.Add(name);
         var isHostPort = name.StartsWith(HostPortPrefix, StringComparison.Ordinal);
         _isHostPort.Add(isHostPort);
-        _allocatableMax.Add(isHostPort ? 1 : 0);
+        var ports = name == DynamicPortsName ? DynamicPortCount : isHostPort ? 1 : 0;
+        _allocatableMax.Add(ports);
         _totals.Add(0);
         _free = [.. _free, new(0, isScaled: !isHostPort)];
-        _free[id].Grow(_attributes.Length, name == "pods" ? Absent : isHostPort ? 1 : 0);
+        _free[id].Grow(_attributes.Length, name == "pods" ? Absent : ports);
         _allocatable = [.. _allocatable, new long[_attributes.Length]];
-        if (isHostPort) Array.Fill(_allocatable[id], 1);
+        if (isHostPort) Array.Fill(_allocatable[id], ports);
         return id;
     }
 
@@ -224,7 +230,7 @@ public sealed class NodeTable
         foreach (var amount in allocatable) wanted[amount.Resource] = amount.Amount;
         for (var resource = 0; resource < wanted.Length; resource++)
         {
-            if (_isHostPort[resource]) wanted[resource] = 1;
+            if (_isHostPort[resource]) wanted[resource] = _allocatableMax[resource];
             else _totals[resource] += wanted[resource] - _allocatable[resource][row];
             if (resource == _gpu) Gpus.Resize(row, _allocatable[resource][row], wanted[resource]);
             if (wanted[resource] > _allocatable[resource][row]) AvailabilityVersion++;

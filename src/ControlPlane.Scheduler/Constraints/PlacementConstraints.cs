@@ -24,6 +24,9 @@ public sealed record PlacementConstraints
     /// <summary>The node to use as long as it has capacity, or null.</summary>
     public string? NominatedNode { get; init; }
 
+    /// <summary>The names of the nodes that a framework has declined, or null.</summary>
+    public IReadOnlySet<string>? ExcludedNodes { get; init; }
+
     /// <summary>The reason why the pod cannot be scheduled on any node, or null.</summary>
     public string? Obstacle { get; init; }
 
@@ -38,6 +41,7 @@ public sealed record PlacementConstraints
     public string? RejectionReason(NodeAttributes node)
     {
         if (Obstacle is not null) return Obstacle;
+        if (ExcludedNodes?.Contains(node.Name) == true) return "node(s) were declined";
         if (node.IsUnschedulable && !Tolerates(
             new Taint("node.kubernetes.io/unschedulable", "", TaintEffect.NoSchedule)))
         {

@@ -12,6 +12,11 @@ public sealed record QueueBacklog(QueueNode Queue, ImmutableArray<PodClass> Pods
     /// <summary>The gangs, keyed by the index of their first pod. A gang's pods are contiguous.</summary>
     public IReadOnlyDictionary<int, GangShape> Gangs { get; init; } = ImmutableDictionary<int, GangShape>.Empty;
 
+    /// <summary>
+    /// Called with the index, row and GPUs of each placed pod that is not in a gang. It may allocate more on that row.
+    /// </summary>
+    public Action<int, int, GpuSet>? OnPlaced { get; init; }
+
     /// <summary>Output: the gangs that were tried and did not fit, by the index of their first pod.</summary>
     public List<int> RejectedGangs { get; } = [];
 

@@ -62,6 +62,7 @@ public static class Round
             {
                 tree.Allocate(queue, wanted.Requests);
                 backlog.Placed.Add((backlog.Position, row, chooser.LastGpus));
+                backlog.OnPlaced?.Invoke(backlog.Position, row, chooser.LastGpus);
                 placementsMax--;
             }
 
@@ -143,6 +144,7 @@ public static class Round
             var row = chooser.Place(wanted);
             if (row == BestFit.None) continue;
             backlog.Placed.Add((backlog.Position, row, chooser.LastGpus));
+            backlog.OnPlaced?.Invoke(backlog.Position, row, chooser.LastGpus);
             alikeCount++;
             placementsMax--;
         }

@@ -8,16 +8,10 @@ using ControlPlane.Dashboard;
 using ControlPlane.Replica;
 using ControlPlane.Security;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>
-/// Serves the dashboard on its own port. Uses plain HTTP on loopback, where traffic cannot be intercepted from other
-/// hosts and browsers would not trust the cluster's CA, and HTTPS otherwise.
-/// </summary>
+/// <summary>Serves the dashboard on its own port.</summary>
 internal sealed class DashboardHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
@@ -39,23 +33,7 @@ internal sealed class DashboardHost : IAsyncDisposable
     public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
         ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {
-        var isLoopback = IPAddress.IsLoopback(listen.Address);
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
-        {
-            kestrel.AddServerHeader = false;
-            kestrel.Listen(listen, options =>
-            {
-                if (!isLoopback)
-                {
-                    options.UseHttps(identity.Certificate.Current, https =>
-                        https.OnAuthenticate = (_, tls) => tls.ServerCertificateContext = identity.Certificate.Context);
-                }
-            });
-        });
-        builder.Services.AddSingleton<ILoggerFactory>(log);
-        builder.Services.AddRoutingCore();
-        var app = builder.Build();
+        var app = WebListener.Build(listen, identity, log);
         var stopping = new CancellationTokenSource();
         app.UseWebSockets();
         app.UseRouting();
@@ -64,17 +42,7 @@ internal sealed class DashboardHost : IAsyncDisposable
                 ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
                 new ServerAccess(api, store, identity)),
             identity.Dashboard, TimeProvider.System, stopping.Token);
-        try
-        {
-            await app.StartAsync(cancellationToken);
-        }
-        catch (IOException taken)
-        {
-            await app.DisposeAsync();
-            throw new CommandException($"cannot serve the dashboard on {listen}: {taken.Message} Choose another "
-                + "--dashboard-listen (port 0 is any free port).");
-        }
-
+        await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);
         return new(app, stopping);
     }
 

@@ -64,6 +64,7 @@ internal static class ServerCommand
             AllowedOrigins = given[ServerFlags.AllowedOrigins] is { } origins
                 ? Addresses.ParseOrigins(origins, ServerFlags.AllowedOrigins.Flag)
                 : [],
+            MesosListen = Listen(given, ServerFlags.MesosListen),
             EtcdListen = Listen(given, ServerFlags.EtcdListen),
             HasEtcdTls = ParseBool(given, ServerFlags.EtcdTls) ?? true,
             Etcd = EtcdSettings.Of(
@@ -95,6 +96,7 @@ internal static class ServerCommand
         Console.Out.WriteLine($"Ready: {server.Url} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
         if (kubeconfig is not null) Console.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
         if (server.NewDashboardLink("127.0.0.1") is { } login) Console.Out.WriteLine($"Dashboard: {login}");
+        if (server.MesosUrl is { } mesos) Console.Out.WriteLine($"Mesos: {mesos}");
         if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, settings.DataDirectory, Console.Out);
         await server.RunUntilAsync(stop);
         log.LogInformation("stopping (Ctrl-C again to force)");

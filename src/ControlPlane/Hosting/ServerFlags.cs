@@ -45,6 +45,10 @@ internal static class ServerFlags
         "allowed-origins", "URL,…",
         "Origins (CORS) that may use the live streams, such as https://board.example.com.");
 
+    public static readonly Setting MesosListen = Table.Add(
+        "mesos-listen", "HOST:PORT",
+        "Listen address of the Mesos v1 scheduler API (default: disabled). Uses TLS except on loopback.");
+
     public static readonly Setting EtcdListen = Table.Add(
         "etcd-listen", "HOST:PORT",
         "Listen address of the etcd v3 API (default: disabled). Clients need an administrator certificate of "

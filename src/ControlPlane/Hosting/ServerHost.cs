@@ -27,20 +27,24 @@ internal sealed class ServerHost : IAsyncDisposable
     private readonly Task _leaderTasks;
     private readonly Task _renewal;
     private readonly Task _gc;
+    private readonly MesosHost? _mesos;
     private DashboardHost? _dashboard;
     private EtcdHost? _etcd;
 
     private ServerHost(OpenedStore opened, ApiServerHost api, PkiDirectory identity, ServerSettings settings,
-        HeartbeatListener heartbeats, ConsoleLog log)
+        HeartbeatListener heartbeats, MesosHost? mesos, ConsoleLog log)
     {
         _opened = opened;
         _api = api;
+        _mesos = mesos;
         Identity = identity;
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new(
             settings.DataDirectory, Url, identity.AuthorityPem, api.Tokens.IssueFor,
             path => AdminKubeConfig.Write(path, [Url], Identity)));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
+        List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
+        if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         var controllers = new ControllerRuntime(
             api.Client,
             new ControllerOptions
@@ -51,7 +55,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 SignCertificate = identity.Signer.Sign,
             },
             logger: log,
-            others: [context => new SchedulingLoop(context), NewPluginHost]);
+            others: [.. others]);
         _gc = Task.WhenAll(
             IdleGc.RunAsync(_stopping.Token),
             HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
@@ -74,6 +78,9 @@ internal sealed class ServerHost : IAsyncDisposable
 
     /// <summary>The URL of the etcd API, or null if it is disabled.</summary>
     public Uri? EtcdUrl => _etcd?.Url;
+
+    /// <summary>The URL of the Mesos scheduler API, or null if it is disabled.</summary>
+    public Uri? MesosUrl => _mesos?.Url;
 
     /// <summary>Returns the time since this process started.</summary>
     public static TimeSpan SinceProcessStart()
@@ -106,9 +113,11 @@ internal sealed class ServerHost : IAsyncDisposable
             var api = await ListenAsync(settings, identity, opened.Store, heartbeats,
                 (host, caller) => running?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
                 log, cancellationToken);
-            var server = running = new ServerHost(opened, api, identity, settings, heartbeats, log);
             try
             {
+                var mesos = settings.MesosListen is null ? null
+                    : await MesosHost.StartAsync(settings, api, identity, log, cancellationToken);
+                var server = running = new ServerHost(opened, api, identity, settings, heartbeats, mesos, log);
                 if (settings.EtcdListen is not null && opened.Member is { } member)
                 {
                     server._etcd = await EtcdEndpoint.StartAsync(settings, identity, member, log, cancellationToken);
@@ -125,7 +134,7 @@ internal sealed class ServerHost : IAsyncDisposable
             }
             catch
             {
-                await server.DisposeAsync();
+                await (running?.DisposeAsync() ?? api.DisposeAsync());
                 throw;
             }
         }
@@ -161,6 +170,7 @@ internal sealed class ServerHost : IAsyncDisposable
         await _renewal;
         await _gc;
         if (_dashboard is not null) await _dashboard.DisposeAsync();
+        if (_mesos is not null) await _mesos.DisposeAsync();
         if (_etcd is not null) await _etcd.DisposeAsync();
         await _api.DisposeAsync();
         await _opened.DisposeAsync();

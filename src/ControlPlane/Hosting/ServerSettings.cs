@@ -35,6 +35,9 @@ internal sealed record ServerSettings(
     /// <summary>See <see cref="ApiServerOptions.AllowedOrigins"/>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
 
+    /// <summary>The listen address of the Mesos scheduler API, or null to disable it.</summary>
+    public IPEndPoint? MesosListen { get; init; }
+
     /// <summary>The listen address of the etcd v3 API, or null to disable it.</summary>
     public IPEndPoint? EtcdListen { get; init; }
 

@@ -21,7 +21,7 @@ internal static class PluginCommand
     {
         var name = new Argument<string>("name")
         {
-            Description = "Name of the kind that it manages, in lowercase",
+            Description = "Name of the kind that it manages, in lowercase; `framework` writes one that receives offers",
             HelpName = "NAME",
         };
         var project = new Option<bool>("--project")
@@ -33,6 +33,7 @@ internal static class PluginCommand
             controlplane plugin new website
             dotnet watch run website.cs
             controlplane plugin new website --project
+            controlplane plugin new framework
             """) { name, project };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -52,12 +53,15 @@ internal static class PluginCommand
             }
 
             await File.WriteAllTextAsync(file, template.Render(), cancellationToken);
+            var (nextStep, spec) = template.IsFramework
+                ? ("run `kubectl get renders,frameworks,pods`", "frames: 10")
+                : ("open http://127.0.0.1:8090", "html: Hello");
             terminal.Out.WriteLine($"""
                 {file} written. Run it; it reloads when you edit the file:
 
                   dotnet watch run {file}
 
-                Then, in another terminal, create an object and open http://127.0.0.1:8090:
+                Then, in another terminal, create an object and {nextStep}:
 
                 kubectl apply -f - <<EOF
                 apiVersion: example.dev/v1
@@ -65,7 +69,7 @@ internal static class PluginCommand
                 metadata:
                   name: hello
                 spec:
-                  html: Hello
+                  {spec}
                 EOF
                 """);
             return ExitCode.Success;

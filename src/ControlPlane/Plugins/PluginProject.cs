@@ -8,6 +8,31 @@ internal static class PluginProject
 
     private const string EntryPoint = "return await Plugin.RunAsync(args);";
 
+    private const string FrameworkTest = """
+        using Xunit;
+
+        public sealed class RendersTests
+        {
+            [Fact]
+            public void Nodes_with_the_scene_are_filled_first()
+            {
+                var render = new Render
+                {
+                    Metadata = new() { Namespace = "default", Name = "film", Uid = "1" },
+                    Spec = new(Frames: 3, Scene: "intro"),
+                };
+                var world = World.Of(render);
+                world = world.After(new Renders().Reconcile(render, world))
+                    .WithOffer(render, "cold", count: 3)
+                    .WithOffer(render, "warm", count: 2, new Dictionary<string, string> { ["scene"] = "intro" });
+
+                world = world.After(new Renders().Reconcile(render, world));
+
+                Assert.Equal(["warm", "warm", "cold"], world.All<Pod>().Select(pod => pod.Spec.NodeName));
+            }
+        }
+        """;
+
     /// <summary>Returns the content of each file by its relative path.</summary>
     public static Dictionary<string, string> FilesFor(PluginTemplate template)
     {
@@ -30,7 +55,7 @@ internal static class PluginProject
             [$"tests/{name}.Tests.csproj"] = ProjectFile(
                 $"""<PackageReference Include="xunit.v3" Version="{XunitVersion}" />""",
                 $"""<ProjectReference Include="../src/{name}.csproj" />"""),
-            [$"tests/{reconciler}Tests.cs"] = $$"""
+            [$"tests/{reconciler}Tests.cs"] = template.IsFramework ? FrameworkTest : $$"""
                 using Xunit;
 
                 public sealed class {{reconciler}}Tests

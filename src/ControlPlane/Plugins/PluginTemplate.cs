@@ -4,7 +4,7 @@ using ControlPlane.Cli;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>Scaffolds a plug-in from the <c>website.cs</c> sample under a new name.</summary>
+/// <summary>Scaffolds a plug-in: the <c>website.cs</c> sample under a new name, or <c>framework.cs</c>.</summary>
 /// <param name="Name">The lowercase name, such as <c>website</c>.</param>
 /// <param name="Kind">The kind, such as <c>Website</c>.</param>
 /// <param name="Plural">The resource name, such as <c>websites</c>.</param>
@@ -13,10 +13,13 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
     /// <summary>The name of the reconciler class, such as <c>Websites</c>.</summary>
     public string Reconciler => PluralOf(Kind);
 
+    public bool IsFramework => Name == "framework";
+
     /// <exception cref="UsageException">The name is not valid for a new kind.</exception>
     public static PluginTemplate For(string name)
     {
         name = ValidateName(name.EndsWith(".cs", StringComparison.Ordinal) ? name[..^3] : name);
+        if (name == "framework") return new(name, "Render", "renders");
         var kind = string.Concat(name.Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
         return KindTable.Served.All.Any(served => served.Kind.Kind == kind)
             ? throw new UsageException($"the kind {kind} already exists: choose another name")
@@ -33,7 +36,8 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
     /// <summary>Returns the generated source.</summary>
     public string Render()
     {
-        using var stream = typeof(PluginTemplate).Assembly.GetManifestResourceStream("website.cs")!;
+        using var stream = typeof(PluginTemplate).Assembly
+            .GetManifestResourceStream(IsFramework ? "framework.cs" : "website.cs")!;
         using var reader = new StreamReader(stream);
         // The sample's first line is its own #:package directive.
         reader.ReadLine();

@@ -23,6 +23,8 @@ internal sealed record ControlPlan
 
     public required bool HasClockJumps { get; init; }
 
+    public required bool HasFramework { get; init; }
+
     public static ControlPlan Generate(SeededRandom random) => new()
     {
         NodeCount = (int)random.Between(1, 4),
@@ -32,6 +34,7 @@ internal sealed record ControlPlan
         LagMillisecondsMax = random.Pick([0, 0, 10, 300]),
         FaultInterval = random.NextBool(0.8) ? TimeSpan.FromSeconds(random.Between(3, 40)) : TimeSpan.Zero,
         HasClockJumps = random.NextBool(0.3),
+        HasFramework = random.NextBool(0.3),
     };
 
     public override string ToString()

@@ -2,8 +2,10 @@ using System.Globalization;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Clients;
@@ -50,6 +52,7 @@ internal sealed class ControlWorld
     private Leader? _leader;
     private Task _prepared = Task.CompletedTask;
     private Task _worked = Task.CompletedTask;
+    private Task _framework = Task.CompletedTask;
     private Task _faults = Task.CompletedTask;
     private TimeSpan _nextPoll;
     private TimeSpan? _idleSince;
@@ -98,7 +101,7 @@ internal sealed class ControlWorld
 
         if (_bug is not null) throw _bug;
         _ledger.Read(_store.Latest);
-        foreach (var task in (Task[])[_prepared, _worked, _faults, _pipeline.Feeds.Completion])
+        foreach (var task in (Task[])[_prepared, _worked, _framework, _faults, _pipeline.Feeds.Completion])
         {
             if (task.IsFaulted) throw task.Exception.GetBaseException();
         }
@@ -123,6 +126,11 @@ internal sealed class ControlWorld
                 _pipeline.EvictAsync(pod, new(Caller.Server, null, null, null, null, DryRun: false, []), default);
             _worked = new Tenant(_api, EvictAsync, _time, _random, Log).WorkAsync(Plan.FaultDuration);
             _faults = InjectFaultsAsync();
+            if (!Plan.HasFramework) return;
+            var batch = """{"metadata":{"name":"batch","labels":{"controlplane.dev/queue":"batch"}}}"""u8.ToArray();
+            await _api.CreateAsync(Queue.Resource, null, batch, new(), default);
+            await _api.CreateAsync(Namespace.Resource, null, batch, new(), default);
+            _framework = new MesosTenant(() => _leader!, _time, _random, Log).WorkAsync(Plan.FaultDuration);
         });
         _nextPoll = PollInterval;
     }
@@ -135,7 +143,8 @@ internal sealed class ControlWorld
         var busy = _ledger.Written.Find(IsWork);
         _ledger.ClearWritten();
         _loggedCount = 0;
-        _missing = ConvergenceCheck.Missing(_store.Latest, Plan.NodeCount);
+        _missing = _framework.IsCompleted
+            ? ConvergenceCheck.Missing(_store.Latest, Plan.NodeCount) : "the framework still waits for an update";
         if (_idleSince is { } since)
         {
             Guarantee.That(busy is null, busy, static busy => $"the cluster has converged but still writes: {busy}");
@@ -164,7 +173,8 @@ internal sealed class ControlWorld
 
     private void Lead()
     {
-        _leader = new Leader(_api, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError));
+        _leader = new Leader(_api, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError),
+            servesMesos: Plan.HasFramework);
         Degrade(_leader.Line);
         Log("another server leads");
     }

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
@@ -31,6 +32,7 @@ internal static class ConvergenceCheck
             return $"{nodes.Count(node => node.IsReady)} of {nodeCount} nodes are ready";
         }
 
+        if (All<Framework>(view).Count + All<Offer>(view).Count > 0) return "a framework or an offer is left";
         if (owned.FirstOrDefault(metadata => metadata.ControllerRef is { } owner
             && !owners.Contains(owner.Uid)) is { } orphan)
         {

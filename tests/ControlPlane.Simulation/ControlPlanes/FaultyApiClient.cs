@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 
@@ -88,6 +89,10 @@ internal sealed class FaultyApiClient(IResourceClient api, SimulatedTime time, S
 
     public Task<ResourceObject> DeleteAsync(ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) =>
         CallAsync(() => api.DeleteAsync(key, query, cancellationToken), cancellationToken);
+
+    public Task<ResourceObject> RespondToOfferAsync(
+        ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
+        CallAsync(() => api.RespondToOfferAsync(offer, response, query, cancellationToken), cancellationToken);
 
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>

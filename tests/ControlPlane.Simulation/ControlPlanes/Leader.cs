@@ -2,7 +2,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Mesos.Sessions;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Simulation.ControlPlanes;
@@ -14,7 +16,7 @@ internal sealed class Leader
 
     public Leader(
         IResourceClient api, SimulatedTime time, SeededRandom random, NodeLossTimes nodeLoss,
-        ILogger logger, int latencyMillisecondsMax = 2)
+        ILogger logger, int latencyMillisecondsMax = 2, bool servesMesos = false)
     {
         Line = new FaultyApiClient(api, time, random) { LatencyMillisecondsMax = latencyMillisecondsMax };
         var options = new ControllerOptions
@@ -22,12 +24,15 @@ internal sealed class Leader
             Nodes = NodeOptions.Of(nodeLoss),
             Random = new Random((int)(random.Next() >> 33)),
         };
-        var runtime = new ControllerRuntime(
-            Line, options, time, logger, static context => new SchedulingLoop(context));
+        List<Func<ControllerContext, IController>> others = [static context => new SchedulingLoop(context)];
+        if (servesMesos) others.Add(context => Mesos = new(context));
+        var runtime = new ControllerRuntime(Line, options, time, logger, [.. others]);
         _ = runtime.RunAsync(_stopping.Token);
     }
 
     public FaultyApiClient Line { get; }
+
+    public MesosMaster? Mesos { get; private set; }
 
     /// <summary>Crashes the leader, possibly between any two writes.</summary>
     public void Crash()

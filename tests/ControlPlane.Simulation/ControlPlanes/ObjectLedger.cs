@@ -1,10 +1,12 @@
 using System.Globalization;
 using System.Text;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Mesos.Tasks;
 using ControlPlane.Simulation.Checking;
 using ControlPlane.Simulation.Worlds;
 using ControlPlane.Store;
@@ -24,6 +26,9 @@ internal sealed class ObjectLedger
 
     // Pods bound while two schedulers both acted as the leader, unaware of each other.
     private readonly HashSet<string> _boundByTwo = [];
+    // The names of the offers that were made during such a time, and the IDs of all tasks that were launched.
+    private readonly HashSet<string> _offeredByTwo = [];
+    private readonly HashSet<string> _launched = [];
     private readonly HashSet<(string Job, string Index)> _succeeded = [];
     // For non-indexed Jobs, by UID: the required completions, and the successes counted.
     private readonly Dictionary<string, int> _completions = [];
@@ -84,6 +89,11 @@ internal sealed class ObjectLedger
         if (change.Current is { } current) _fingerprint.Add(current.Value.Span);
         var key = Encoding.UTF8.GetString(change.Key.Span);
         Written.Add($"{(change.Current is null ? "deleted" : change.Previous is null ? "created" : "changed")} {key}");
+        if (HasTwoLeaders && change.Previous is null && ObjectKeys.IsOf(Offer.Resource, change.Key.Span))
+        {
+            _offeredByTwo.Add(ObjectKeys.NameOf(Offer.Resource, change.Key.Span).Name);
+        }
+
         if (key.StartsWith(_podPrefix, StringComparison.Ordinal))
         {
             CheckPod(key, change);
@@ -130,7 +140,17 @@ internal sealed class ObjectLedger
         }
 
         var pod = StoredObjects.ToObject(Pod.Resource, current).As<Pod>();
-        if (HasTwoLeaders && pod.IsBound && before?.IsBound != true) _boundByTwo.Add(pod.Metadata.Uid);
+        var offer = pod.Metadata.Annotations?.GetValueOrDefault(Offer.Annotation);
+        if (pod.IsBound && before?.IsBound != true && (offer is null ? HasTwoLeaders : _offeredByTwo.Contains(offer)))
+        {
+            _boundByTwo.Add(pod.Metadata.Uid);
+        }
+
+        foreach (var task in before is null ? MesosTask.In(pod) : [])
+        {
+            Guarantee.That(_launched.Add(task.Id), task, static task => $"{task.Id} starts twice");
+        }
+
         var index = pod.Metadata.Annotations?.GetValueOrDefault(IndexAnnotation);
         if (index is not null && pod.Metadata.ControllerRef is { } job)
         {

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
@@ -96,6 +97,10 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
 
     public Task<ResourceObject> DeleteAsync(ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) =>
         WriteAsync("delete", key, () => api.DeleteAsync(key, query, cancellationToken));
+
+    public Task<ResourceObject> RespondToOfferAsync(
+        ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
+        CallAsync(() => api.RespondToOfferAsync(offer, response, query, cancellationToken));
 
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) => CallAsync(async () =>

@@ -73,6 +73,9 @@ internal sealed class TestApi : FaultInjectingClient
         return request.Warnings;
     }
 
+    /// <summary>Returns a client that is authorized and admitted as another user.</summary>
+    public IResourceClient For(Caller caller) => _api.For(caller);
+
     public long Revision => _store.Latest.Revision.Value;
 
     /// <summary>Returns all objects of a kind, sorted by namespace and name.</summary>

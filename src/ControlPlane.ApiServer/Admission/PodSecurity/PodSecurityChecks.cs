@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.ApiServer.Admission.PodSecurity;
 
@@ -90,6 +91,11 @@ internal sealed class PodSecurityChecks
         var withHostPorts = _containers.FindAll(one => HostPortsOf(one).Any());
         Report("hostPort", Names("container", withHostPorts),
             $"must not use hostPort {string.Join(", ", withHostPorts.SelectMany(HostPortsOf).Distinct().Order())}");
+        if (_annotations.Text(DynamicPorts.Annotation).Length > 0)
+        {
+            Report("dynamic host ports", $"the annotation {DynamicPorts.Annotation} must not be set");
+        }
+
         if (_policy.Minor >= 34)
         {
             Report("probe or lifecycle host", Names("container", _containers.Where(HasProbeHost)),

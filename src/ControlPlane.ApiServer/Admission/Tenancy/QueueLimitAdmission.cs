@@ -30,6 +30,8 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
 
     public override void Commit(AdmissionRequest request)
     {
+        // The scheduler has charged the offer to the queue.
+        if (request.OfferTransaction is not null) return;
         if (request.Object.Text("spec", "nodeName").Length == 0 || request.NamespaceRecord is not { } home) return;
         var queues = values.All<Queue>(request.View, null).ToDictionary(found => found.Object.Metadata.Name);
         foreach (var name in AncestryOf(QueueOf(home)))

@@ -22,17 +22,21 @@ internal static class PodDemand
         foreach (var (name, amount) in PodTotals.Requests(spec)) running[name] = AmountOf(name, amount);
         AddGpuFractions(running);
         running[Pods] = 1;
-        foreach (var container in spec.Containers.Concat(spec.InitContainers.Where(IsSidecar)))
+        foreach (var port in HostPortsOf(spec))
         {
             // The host IP is ignored, so pods that bind the same port on different addresses also conflict.
-            foreach (var port in container.Ports.Where(port => port.HostPort > 0))
-            {
-                running[$"{NodeTable.HostPortPrefix}{port.Protocol ?? "TCP"}/{port.HostPort}"] = 1;
-            }
+            var isNew = running.TryAdd($"{NodeTable.HostPortPrefix}{port.Protocol ?? "TCP"}/{port.HostPort}", 1);
+            if (!isNew || !DynamicPorts.Contains(port.HostPort!.Value)) continue;
+            running[NodeTable.DynamicPortsName] =
+                Math.Min(running.GetValueOrDefault(NodeTable.DynamicPortsName) + 1, DynamicPorts.Count);
         }
 
         return running.ToImmutableSortedDictionary(StringComparer.Ordinal);
     }
+
+    public static IEnumerable<ContainerPort> HostPortsOf(PodSpec spec) =>
+        spec.Containers.Concat(spec.InitContainers.Where(IsSidecar)).SelectMany(container => container.Ports)
+            .Where(port => port.HostPort > 0);
 
     /// <summary>Converts quantities to amounts, capped at 2^53.</summary>
     public static IEnumerable<KeyValuePair<string, long>> Read(IReadOnlyDictionary<string, string>? quantities)

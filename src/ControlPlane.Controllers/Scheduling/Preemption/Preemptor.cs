@@ -29,9 +29,19 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     {
         if (!state.Waiting.Any() || context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
         var start = context.Time.GetTimestamp();
-        var evictions = _selector.Choose(state);
-        var isChanged = evictions.Count > 0
-            || _reservation.Update(state, gang => _selector.TryPreemptFor(state, gang, evictions));
+        // Rescinding an offer loses no work, so offered capacity is taken before any pod is preempted.
+        var (evictions, isChanged) = state.Offers.WhileLifted(() =>
+        {
+            var chosen = _selector.Choose(state);
+            return (chosen, chosen.Count > 0
+                || _reservation.Update(state, gang => _selector.TryPreemptFor(state, gang, chosen)));
+        });
+        foreach (var offer in state.InFlight(SchedulingPhase.Nominated)
+            .SelectMany(pod => state.Offers.On(pod.NodeName!)).Where(state.Offers.IsOvercommitted))
+        {
+            state.Offers.End(offer, OfferEnd.Rescinded);
+        }
+
         _pausedAt = context.Time.GetTimestamp();
         _pause = context.Time.GetElapsedTime(start, _pausedAt) * PauseFactor;
         var isDone = true;

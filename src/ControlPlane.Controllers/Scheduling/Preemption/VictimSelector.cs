@@ -151,9 +151,14 @@ internal sealed class VictimSelector(TimeProvider time)
     {
         if (queue.Waiting.Count == 0) return null;
         // A lone queue is entitled to the whole cluster. Return early, because the rest scans every running pod.
-        if (shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority) return null;
+        var haveOffers = state.Offers.All.Count > 0;
+        if (!haveOffers && shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority)
+        {
+            return null;
+        }
+
         var coverage = shares.Of(queue)!;
-        var haveBorrowers = shares.HaveBorrowers;
+        var haveBorrowers = haveOffers || shares.HaveBorrowers;
         foreach (var pod in queue.Waiting)
         {
             // Pending pods are sorted by priority.

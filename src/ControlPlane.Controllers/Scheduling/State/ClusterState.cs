@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
@@ -28,6 +29,8 @@ internal sealed class ClusterState
 
     private readonly PodClasses _classes;
     private readonly NodePacking _packing;
+    private readonly RoundPlacer _placer;
+    private long _version;
     private int _selectionsMax = SpareSelectionsMax;
 
     // All tracked pods by UID. The other collections index the pods on a node (which may not be known yet) and those
@@ -47,7 +50,10 @@ internal sealed class ClusterState
         _classes = new(Nodes, claims);
         Gangs = new(Nodes);
         Queues = new(Nodes);
+        Frameworks = new(Nodes);
+        Offers = new(Nodes, Queues, Frameworks);
         _packing = new(Nodes);
+        _placer = new(this, _packing);
     }
 
     public NodeTable Nodes { get; } = new();
@@ -57,12 +63,16 @@ internal sealed class ClusterState
 
     public QueueMap Queues { get; }
 
-    /// <summary>Incremented on every change that can affect a queue's status.</summary>
-    public long Version { get; private set; }
+    /// <summary>Incremented on every change that can affect the status of a queue or a framework.</summary>
+    public long Version => _version + Offers.Version;
 
     public BudgetMap Budgets { get; } = new();
 
     public GangMap Gangs { get; }
+
+    public FrameworkMap Frameworks { get; }
+
+    public OfferMap Offers { get; }
 
     /// <summary>The terminating pods that still hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> Terminating => _terminating;
@@ -73,16 +83,16 @@ internal sealed class ClusterState
     /// <summary>Returns the pods in the given phase whose binding is in flight.</summary>
     public List<ScheduledPod> InFlight(SchedulingPhase phase) => [.. _inFlight.Where(pod => pod.Phase == phase)];
 
-    /// <summary>
-    /// Applies a change to a Pod, Node, Queue, Namespace or one of the kinds of <see cref="VolumeConstraints"/>.
-    /// </summary>
+    /// <summary>Applies a change to any kind that the scheduling loop watches.</summary>
     public void Apply(CacheChange change)
     {
-        Version++;
+        _version++;
         var kind = change.Latest.Resource.Kind;
         if (kind == Node.Resource.Kind) ApplyNode(change);
         else if (kind == Pod.Resource.Kind) ApplyPod(change);
         else if (kind == Queue.Resource.Kind) Queues.Apply(change);
+        else if (kind == Framework.Resource.Kind) Frameworks.Apply(change);
+        else if (kind == Offer.Resource.Kind) Offers.Apply(change);
         else if (kind == PodDisruptionBudget.Resource.Kind) Budgets.Apply(change);
         else if (kind == PodGroup.Resource.Kind || kind == CompositePodGroup.Resource.Kind) ApplyGroup(change);
         else if (kind == Namespace.Resource.Kind)
@@ -103,6 +113,7 @@ internal sealed class ClusterState
     public void Refresh()
     {
         Queues.Refresh(_pods.Values);
+        Offers.Refresh();
         RefreshAffinity();
         if (!_haveClaimsChanged) return;
         _haveClaimsChanged = false;
@@ -111,95 +122,18 @@ internal sealed class ClusterState
 
     /// <summary>
     /// Chooses nodes for pending pods and assumes the placements until <see cref="FinishBinding"/> or the watch reports
-    /// the result.
+    /// the result. Also makes offers, which it adds to <see cref="OfferMap.Unpublished"/>.
     /// </summary>
-    /// <returns>The pods that were placed, or null if no pending pod could be tried.</returns>
-    public List<ScheduledPod>? Place(int placementsMax)
-    {
-        var candidates = new List<List<ScheduledPod>>();
-        var lines = new List<QueueBacklog>();
-        var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
-        foreach (var queue in Queues.All)
-        {
-            if (queue.Node is not { } node) continue;
-            var gangs = new Dictionary<int, GangShape>();
-            var waiting = queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
-            if (queue.OvertakingMax > 0)
-            {
-                var overtaking = new Overtaking(queue.OvertakingMax, pod => pod.Class.FitsBadly(_packing));
-                reordered.Add((queue, overtaking));
-                waiting = overtaking.Order(waiting);
-            }
+    /// <returns>The pods that were placed, or null if no pod or framework could be tried.</returns>
+    public List<ScheduledPod>? Place(int placementsMax) => _placer.Place(placementsMax);
 
-            var pods = CandidatesOf(waiting, placementsMax, gangs);
-            if (pods.Count == 0) continue;
-            if (OnCandidate is not null) pods.ForEach(OnCandidate);
-            candidates.Add(pods);
-            lines.Add(new(node, [.. pods.Select(pod => pod.Class)]) { Gangs = gangs });
-        }
+    /// <summary>Records the node on which a round has allocated a pod's resources.</summary>
+    public void Assume(ScheduledPod pod, int row) =>
+        Move(pod, SchedulingPhase.Assumed, Nodes.AttributesOf(row)!.Name, isAllocated: true);
 
-        if (lines.Count == 0) return null;
-        var placed = Place(lines, candidates, placementsMax);
-        foreach (var (queue, overtaking) in reordered) overtaking.Count(placed.Where(pod => pod.Queue == queue));
-        return placed;
-    }
-
-    /// <param name="candidates">The pods of each line.</param>
-    private List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
-    {
-        Round.Place(Nodes, Queues.Tree, lines, placementsMax, _packing);
-        var placed = new List<ScheduledPod>();
-        for (var line = 0; line < lines.Count; line++)
-        {
-            foreach (var (index, row, gpus) in lines[line].Placed)
-            {
-                var pod = candidates[line][index];
-                pod.Gpus = gpus;
-                Move(pod, SchedulingPhase.Assumed, Nodes.AttributesOf(row)!.Name, isAllocated: true);
-                placed.Add(pod);
-            }
-        }
-
-        for (var line = 0; line < lines.Count; line++)
-        {
-            foreach (var index in lines[line].RejectedGangs)
-            {
-                candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(this);
-            }
-        }
-
-        return placed;
-    }
-
-    /// <summary>
-    /// Returns the first pods of a queue to try in a round. A gang takes the position of its first pod.
-    /// </summary>
-    /// <param name="gangs">Receives the gangs. See <see cref="QueueBacklog.Gangs"/>.</param>
-    private List<ScheduledPod> CandidatesOf(
-        IEnumerable<ScheduledPod> waiting, int countMax, Dictionary<int, GangShape> gangs)
-    {
-        var pods = new List<ScheduledPod>();
-        foreach (var pod in waiting)
-        {
-            if (pods.Count >= countMax) break;
-            if (pod.Gang?.StartsWith is not { } gang)
-            {
-                pods.Add(pod);
-                continue;
-            }
-
-            if (gang.First != pod || gang.IsUnschedulable(this) || !gang.IsReady) continue;
-            if (gang.InitialPods(CanTry) is not var (together, shape)) continue;
-            gangs.Add(pods.Count, shape);
-            pods.AddRange(together);
-        }
-
-        return pods;
-    }
-
-    private bool CanTry(ScheduledPod pod) =>
-        !pod.Class.IsKnownUnschedulable(Nodes)
-            && Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is null;
+    /// <summary>Returns false if such a pod is known to fit no node, or would exceed its queue's limit.</summary>
+    public bool CanTry(PodClass wanted, PodQueue queue) => !wanted.IsKnownUnschedulable(Nodes)
+        && queue.Node is { } node && Queues.Tree.FindExceededLimit(node, wanted.Requests) is null;
 
     /// <summary>Returns the pods that hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> PodsOn(string nodeName) => _podsOn.GetValueOrDefault(nodeName) ?? [];
@@ -248,7 +182,7 @@ internal sealed class ClusterState
             {
                 Gangs = new Dictionary<int, GangShape> { [0] = shape },
             };
-            ready.AddRange(Place([line], [pods], pods.Count));
+            ready.AddRange(_placer.Place([line], [pods], pods.Count));
             if (gang.HasStarted || places.Exists(place => place.Row == BestFit.None)) continue;
             foreach (var (pod, row) in places) Reserve(pod, row);
             Nodes.AvailabilityVersion = before;
@@ -276,6 +210,7 @@ internal sealed class ClusterState
                 && !(pod.Queue.Node is { } queue && Queues.Tree.IsOverLimit(queue, pod.Class.Requests)))
             {
                 Move(pod, SchedulingPhase.Assumed, pod.NodeName);
+                _placer.ChoosePorts(pod);
                 ready.Add(pod);
             }
             else if (!isPossible || !PodsOn(pod.NodeName!).Any(other => other.IsTerminating))
@@ -404,6 +339,7 @@ internal sealed class ClusterState
         var row = Nodes.Set(NodeConverter.FactsOf(node), NodeConverter.AllocatableOf(node, Nodes));
         if (!isNew) return;
         foreach (var pod in pods) pod.Allocate(Nodes, row);
+        foreach (var offer in Offers.On(name)) Offers.Allocate(offer);
     }
 
     private void ApplyPod(CacheChange change)
@@ -464,8 +400,8 @@ internal sealed class ClusterState
         var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
         pod.Update(item);
         UpdateTerminating(pod);
-        // The spec has changed, perhaps by a resize.
-        if (before.Generation != now.Generation) Reclassify(pod);
+        // The spec has changed, by a resize or by the binding's ports.
+        if (before.Generation != now.Generation || !pod.NewPorts.IsEmpty) Reclassify(pod);
         // Label changes and termination both affect which selections match the pod.
         if (_classes.AffinityTerms.Count == 0) return;
         if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))
@@ -504,11 +440,12 @@ internal sealed class ClusterState
     private void Move(ScheduledPod pod, SchedulingPhase next, string? nodeName, bool isAllocated = false)
     {
         var before = pod.NodeName;
-        Version++;
+        _version++;
         if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.Remove(pod);
         if (before is null && nodeName is not null) pod.StampAssignment(ref _lastArrival);
         var phase = pod.Phase;
         pod.MoveTo(next, nodeName);
+        Frameworks.Count(pod);
         pod.Gang?.OnPhaseChanged(pod, phase, next);
         if (next == SchedulingPhase.Waiting) pod.Queue.Add(pod);
         if (next == SchedulingPhase.Untracked) _pods.Remove(pod.Pod.Uid);

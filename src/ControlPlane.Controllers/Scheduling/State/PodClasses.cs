@@ -38,9 +38,19 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     }
 
     /// <param name="gang">The pod's gang, or null.</param>
-    public PodClass Of(Pod pod, Gang? gang = null)
+    public PodClass Of(Pod pod, Gang? gang = null) => Of(pod, gang, DynamicPorts.UnassignedCount(pod));
+
+    /// <param name="portCount">The number of host ports that have yet to be chosen.</param>
+    public PodClass Of(Pod pod, Gang? gang, int portCount)
     {
         var (demand, constraints, written) = Read(pod.Spec);
+        if (portCount > 0)
+        {
+            const string Ports = NodeTable.DynamicPortsName;
+            demand = demand.SetItem(Ports, demand.GetValueOrDefault(Ports) + portCount);
+            written += $"\nports {portCount}";
+        }
+
         var volumes = VolumeConstraints.HasClaims(pod) ? claims?.AddTo(PlacementConstraints.None, pod) : null;
         // Another component or a previous leader may have nominated a node.
         var nominated = pod.IsBound || string.IsNullOrEmpty(pod.Status.NominatedNodeName)

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -66,8 +67,19 @@ internal sealed class ScheduledPod
     /// <summary>The time at which that message was written.</summary>
     public DateTimeOffset ReportedAt { get; set; }
 
-    public PodBinding Binding => new(Pod.Namespace!, Pod.Name, Pod.Uid, NodeName!, Gpus.Count == 0 ? null
-        : new Dictionary<string, string> { [ControlPlane.Api.Kinds.Pods.Pod.GpusAnnotation] = Gpus.ToString() });
+    /// <summary>The dynamic host ports that its binding assigns. Empty once they are in its spec.</summary>
+    public ImmutableArray<int> NewPorts { get; set; } = [];
+
+    public PodBinding Binding
+    {
+        get
+        {
+            Dictionary<string, string>? annotations = null;
+            if (Gpus.Count > 0) (annotations ??= [])[Api.Kinds.Pods.Pod.GpusAnnotation] = Gpus.ToString();
+            if (!NewPorts.IsEmpty) (annotations ??= [])[DynamicPorts.NumbersAnnotation] = string.Join(',', NewPorts);
+            return new(Pod.Namespace!, Pod.Name, Pod.Uid, NodeName!, annotations);
+        }
+    }
 
     /// <summary>
     /// The scheduling order: higher priority first, then older, then by name, so that every leader uses the same order.
@@ -146,5 +158,6 @@ internal sealed class ScheduledPod
         Invariant.That(isLegal);
         Invariant.That(nodeName is null == next is SchedulingPhase.Untracked or SchedulingPhase.Waiting);
         (Phase, NodeName) = (next, nodeName);
+        if (nodeName is null || next == SchedulingPhase.Bound) NewPorts = [];
     }
 }

@@ -25,6 +25,12 @@ internal sealed record PendingReason(string Text, string Advice)
         }
 
         if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes)) return Of(pod.Gang, gang);
+        if (state.Offers.All.Count > 0 && state.Offers.Blocking(pod.Class, queue).FirstOrDefault() is { } offer)
+        {
+            return new($"the capacity that it needs is offered to framework \"{offer.Framework.Name}\".",
+                "The offer ends within seconds, and pending pods get what the framework does not use.");
+        }
+
         if (state.Queues.Tree.FindExceededLimit(queue, pod.Class.Requests) is var (limited, resource))
         {
             var name = state.Nodes.ResourceName(resource);

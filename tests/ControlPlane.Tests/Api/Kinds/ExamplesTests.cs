@@ -59,7 +59,7 @@ public class ExamplesTests
         var needsImages = Path.GetFileName(path) is "pi-job.yaml" or "hello-cronjob.yaml"
             || path.StartsWith("manifests/tenants/", StringComparison.Ordinal);
         Assert.Equal(needsImages ? 0 : text.AsSpan().Count(" containers:"),
-            text.AsSpan().Count("annotations: {controlplane.dev/runtime: process}"));
+            text.AsSpan().Count("annotations: {controlplane.dev/runtime: process"));
     }
 
     // The custom kinds that some examples define and others use.

@@ -1,7 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
-using ControlPlane.Client.Informers;
-using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
@@ -10,65 +7,9 @@ using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 
-/// <summary>Writes each Queue's usage, entitlement and pending demand to its status.</summary>
-internal sealed class QueueStatusWriter(ControllerContext context, Informer queues)
+/// <summary>Computes each Queue's usage, entitlement and pending demand.</summary>
+internal static class QueueStatuses
 {
-    /// <summary>
-    /// The minimum interval between updates. Each write is a Raft entry, and the status is only for display.
-    /// </summary>
-    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
-    private long? _writtenAt;
-    private long _writtenVersion;
-
-    // One background writer at a time, so that a thousand queues do not delay scheduling.
-    private Task<bool> _writing = Task.FromResult(true);
-
-    /// <summary>Starts writing the changed statuses, unless the last write was too recent.</summary>
-    public void Write(ClusterState state, CancellationToken cancellationToken)
-    {
-        if (!_writing.IsCompleted || queues.Cache.Count == 0) return;
-        if (_writing.Result && _writtenVersion == state.Version) return;
-        if (_writtenAt is { } at && context.Time.GetElapsedTime(at) < Interval) return;
-        (_writtenAt, _writtenVersion) = (context.Time.GetTimestamp(), state.Version);
-        _writing = WriteAsync(Of(state), cancellationToken);
-    }
-
-    /// <summary>Completes when no write is in progress.</summary>
-    public Task WhenIdle() => _writing;
-
-    /// <returns>Whether every status was written.</returns>
-    private async Task<bool> WriteAsync(Dictionary<string, JsonObject> statuses, CancellationToken cancellationToken)
-    {
-        var isComplete = true;
-        foreach (var queue in queues.Cache.All())
-        {
-            if (!statuses.TryGetValue(queue.Name, out var status)) continue;
-            var document = queue.ToDocument();
-            if (JsonNode.DeepEquals(status, document["status"])) continue;
-            document["status"] = status;
-            try
-            {
-                await context.Client.UpdateAsync(queue.Key, "status", PlanExecutor.Encode(document),
-                    new(FieldManager: ClusterState.SchedulerName), cancellationToken);
-            }
-            catch (ApiException rejection)
-            {
-                // The queue was modified or deleted. The next pass writes the current status.
-                isComplete = false;
-                if (rejection.Status.Reason is "NotFound" or "Conflict") continue;
-                context.Logger.Rejected(
-                    ClusterState.SchedulerName, $"the status of {queue.Key}", rejection.Status.Message);
-            }
-            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-            {
-                return false;
-            }
-        }
-
-        return isComplete;
-    }
-
     /// <summary>Returns the status of each queue in the tree, by name.</summary>
     internal static Dictionary<string, JsonObject> Of(ClusterState state)
     {

@@ -5,23 +5,29 @@ using ControlPlane.Tests.Architecture;
 namespace ControlPlane.Conformance;
 
 /// <summary>
-/// Runs the <c>console</c> blocks of docs/getting-started.md. The page's <c>sh</c> block builds and installs the binary
-/// and is not run here; <c>.ci/long packages</c> tests building and installing.
+/// Runs the <c>console</c> blocks of the manual's tutorials. The <c>sh</c> block that builds and installs the binary is
+/// not run here; <c>.ci/long packages</c> tests that.
 /// </summary>
-public sealed partial class GettingStartedTests
+public sealed partial class ManualTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Every_command_succeeds_and_prints_what_the_page_shows(string version)
+    public Task Getting_started_prints_what_the_page_shows(string version) =>
+        RunAsync("docs/getting-started.md", version);
+
+    [SlowFact(budgetSeconds: 300)]
+    public Task The_shared_pool_prints_what_the_page_shows() => RunAsync("docs/guides/frameworks.md", Kubectl.Newest);
+
+    // The first command starts a server, and at most one other ends with an ampersand.
+    private static async Task RunAsync(string page, string version)
     {
-        var steps = ConsoleBlock().Matches(Repository.Read("docs/getting-started.md"))
+        var steps = ConsoleBlock().Matches(Repository.Read(page))
             .SelectMany(block => Prompt().Split(block.Groups["text"].Value).Skip(1))
             .Select(step => step.Split('\n', StringSplitOptions.RemoveEmptyEntries))
             .Select(lines => (Command: lines[0], Output: lines[1..])).ToList();
-        Assert.StartsWith("controlplane dev ", steps[0].Command);
-        Assert.Contains(steps, step => step.Command.StartsWith("kubectl logs ") && step.Output.Length > 0);
+        Assert.Contains(steps, step => step.Command.StartsWith("kubectl ") && step.Output.Length > 0);
 
         using var scratch = new Scratch();
         var kubectl = await Kubectl.FindAsync(version, kubeconfig: "", scratch);
@@ -44,15 +50,30 @@ public sealed partial class GettingStartedTests
         await dev.WaitForLineAsync("Dashboard: ", Deadline);
         AssertPrints(steps[0].Command, steps[0].Output, dev.Output);
 
-        // Each command gets its own shell, so earlier exports are repeated.
-        var exports = "";
-        foreach (var (command, output) in steps.Skip(1))
+        // Each command gets its own shell, which passes its exports on in a file.
+        await File.WriteAllTextAsync(scratch["exports"], "");
+        BinaryProcess? background = null;
+        try
         {
-            var finished = await BinaryProcess.RunAsync(
-                "bash", scratch.DirectoryPath, environment, ["-euo", "pipefail", "-c", exports + command], Deadline);
-            Assert.True(finished.ExitCode == 0, $"{command}: {finished}");
-            AssertPrints(command, output, finished.Output);
-            if (command.StartsWith("export ")) exports += command + "\n";
+            foreach (var (command, output) in steps.Skip(1))
+            {
+                if (command.EndsWith('&'))
+                {
+                    File.Copy(scratch["exports"], scratch["background"]);
+                    background = BinaryProcess.Start(
+                        "bash", scratch.DirectoryPath, environment, ["-c", $". ./background; exec {command[..^1]}"]);
+                    continue;
+                }
+
+                var finished = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, environment,
+                    ["-euo", "pipefail", "-c", $". ./exports; trap 'export -p >exports' EXIT; {command}"], Deadline);
+                Assert.True(finished.ExitCode == 0, $"{command}: {finished}");
+                AssertPrints(command, output, finished.Output);
+            }
+        }
+        finally
+        {
+            if (background is not null) await background.DisposeAsync();
         }
 
         dev.Interrupt();

@@ -1,0 +1,47 @@
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Kernels;
+
+namespace ControlPlane.Controllers.Scheduling.Offers;
+
+/// <summary>Decides which open offers must end.</summary>
+internal static class OfferExpiry
+{
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+
+    /// <summary>The timeout of an offer whose capacity a pod or another framework is waiting for.</summary>
+    public static readonly TimeSpan ContendedTimeout = TimeSpan.FromSeconds(5);
+
+    // A node appears overcommitted for a moment if the tasks of an offer arrive before its acceptance.
+    private static readonly TimeSpan OvercommitTolerance = TimeSpan.FromSeconds(1);
+
+    public static void Check(ClusterState state)
+    {
+        var (offers, nodes) = (state.Offers, state.Nodes);
+        HashSet<HeldOffer>? contended = null;
+        foreach (var offer in offers.All.Where(offer => offer.End is null))
+        {
+            var (age, row) = (offers.Now - offer.MadeAt, nodes.RowOf(offer.NodeName));
+            if (offer.Framework.View is null || row == BestFit.None || !offer.Framework.Size.IsAdmittedBy(nodes, row)
+                || (age >= OvercommitTolerance && offers.IsOvercommitted(offer)
+                    && offers.On(offer.NodeName).All(other => other.End is null)))
+            {
+                offers.End(offer, OfferEnd.Rescinded);
+            }
+            else if (age >= Timeout || (age >= ContendedTimeout && (contended ??= Contended(state)).Contains(offer)))
+            {
+                offers.End(offer, OfferEnd.Expired);
+            }
+        }
+
+        offers.Version += state.Frameworks.All.Count(framework => framework.Tick(offers.Now));
+    }
+
+    private static HashSet<HeldOffer> Contended(ClusterState state)
+    {
+        var pods = state.Queues.All.SelectMany(queue => queue.Classes.Keys.Select(wanted => (wanted, queue))).ToList();
+        var tasks = state.Frameworks.All.Where(one => one is { Offers.Count: 0, WantedCount: > 0 })
+            .Select(one => (wanted: one.Unit, queue: state.Queues.Of(one.Name.Namespace!)));
+        return [.. pods.Union(tasks).Where(one => one.queue.Node is not null)
+            .SelectMany(one => state.Offers.Blocking(one.wanted, one.queue.Node!))];
+    }
+}

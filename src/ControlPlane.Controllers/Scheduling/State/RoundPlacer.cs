@@ -1,0 +1,119 @@
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Scheduler.Packing;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.State;
+
+/// <summary>Selects the pods and frameworks for a scheduling round, runs it, and records its placements.</summary>
+internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
+{
+    /// <inheritdoc cref="ClusterState.Place"/>
+    public List<ScheduledPod>? Place(int placementsMax)
+    {
+        if (state.Frameworks.All.Count == 0) return Place(placementsMax, null);
+        var placed = state.Offers.Returning.Count > 0 ? Place(placementsMax, new(state, isYielding: true)) : null;
+        state.Offers.Returning.Clear();
+        return placed ?? Place(placementsMax, new(state, isYielding: false));
+    }
+
+    private List<ScheduledPod>? Place(int placementsMax, OfferRound? offers)
+    {
+        var candidates = new List<List<ScheduledPod>>();
+        var lines = new List<QueueBacklog>();
+        var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
+        foreach (var queue in state.Queues.All)
+        {
+            if (queue.Node is not { } node) continue;
+            var gangs = new Dictionary<int, GangShape>();
+            var waiting = queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
+            if (queue.OvertakingMax > 0)
+            {
+                var overtaking = new Overtaking(queue.OvertakingMax, pod => pod.Class.FitsBadly(packing));
+                reordered.Add((queue, overtaking));
+                waiting = overtaking.Order(waiting);
+            }
+
+            var pods = CandidatesOf(waiting, placementsMax, gangs);
+            if (pods.Count == 0 && offers is null) continue;
+            var line = new QueueBacklog(node, [.. pods.Select(pod => pod.Class)]) { Gangs = gangs };
+            line = offers?.Extend(queue, line) ?? line;
+            if (line.Pods.IsEmpty) continue;
+            if (state.OnCandidate is not null) pods.ForEach(state.OnCandidate);
+            candidates.Add(pods);
+            lines.Add(line);
+        }
+
+        if (lines.Count == 0) return null;
+        // If pods were left out, a longer round would give their turns to the frameworks.
+        if (offers is not null && candidates.Sum(pods => pods.Count) < placementsMax)
+        {
+            placementsMax += OfferRound.UnitsMax;
+        }
+
+        var placed = Place(lines, candidates, placementsMax);
+        offers?.Finish();
+        foreach (var (queue, overtaking) in reordered) overtaking.Count(placed.Where(pod => pod.Queue == queue));
+        return placed;
+    }
+
+    /// <param name="candidates">The pods of each line.</param>
+    public List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
+    {
+        Round.Place(state.Nodes, state.Queues.Tree, lines, placementsMax, packing);
+        var placed = new List<ScheduledPod>();
+        for (var line = 0; line < lines.Count; line++)
+        {
+            foreach (var (index, row, gpus) in lines[line].Placed)
+            {
+                if (index >= candidates[line].Count) break;
+                var pod = candidates[line][index];
+                pod.Gpus = gpus;
+                state.Assume(pod, row);
+                placed.Add(pod);
+            }
+        }
+
+        for (var line = 0; line < lines.Count; line++)
+        {
+            foreach (var index in lines[line].RejectedGangs)
+            {
+                candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(state);
+            }
+        }
+
+        placed.ForEach(ChoosePorts);
+        return placed;
+    }
+
+    /// <summary>Chooses the dynamic host ports of a pod that is about to be bound.</summary>
+    public void ChoosePorts(ScheduledPod pod) =>
+        pod.NewPorts = FreePorts.On(state, pod.NodeName!, DynamicPorts.UnassignedCount(pod.Pod.As<Pod>()));
+
+    /// <summary>
+    /// Returns the first pods of a queue to try in a round. A gang takes the position of its first pod.
+    /// </summary>
+    /// <param name="gangs">Receives the gangs. See <see cref="QueueBacklog.Gangs"/>.</param>
+    private List<ScheduledPod> CandidatesOf(
+        IEnumerable<ScheduledPod> waiting, int countMax, Dictionary<int, GangShape> gangs)
+    {
+        var pods = new List<ScheduledPod>();
+        foreach (var pod in waiting)
+        {
+            if (pods.Count >= countMax) break;
+            if (pod.Gang?.StartsWith is not { } gang)
+            {
+                pods.Add(pod);
+                continue;
+            }
+
+            if (gang.First != pod || gang.IsUnschedulable(state) || !gang.IsReady) continue;
+            if (gang.InitialPods(CanTry) is not var (together, shape)) continue;
+            gangs.Add(pods.Count, shape);
+            pods.AddRange(together);
+        }
+
+        return pods;
+    }
+
+    private bool CanTry(ScheduledPod pod) => state.CanTry(pod.Class, pod.Queue);
+}

@@ -1,0 +1,52 @@
+using System.Text;
+using System.Text.Json;
+using ControlPlane.Api.Errors;
+using ControlPlane.Mesos.Protocol;
+using Google.Protobuf;
+
+namespace ControlPlane.Mesos.Http;
+
+/// <summary>Decodes calls and encodes events, as JSON or protobuf.</summary>
+internal static class MesosCodec
+{
+    public const string Json = "application/json", Protobuf = "application/x-protobuf";
+
+    private static readonly JsonParser Parser = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
+
+    private static readonly JsonFormatter Formatter =
+        new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+
+    /// <exception cref="ApiException">400 or 415 if the body is not a call.</exception>
+    public static Call Decode(ReadOnlySpan<byte> body, string? contentType)
+    {
+        try
+        {
+            var call = contentType?.Split(';')[0].Trim().ToLowerInvariant() switch
+            {
+                Json => Parser.Parse<Call>(Encoding.UTF8.GetString(body)),
+                Protobuf => Call.Parser.ParseFrom(body),
+                _ => throw ApiErrors.UnsupportedMediaType($"set Content-Type to {Json} or {Protobuf}"),
+            };
+            return call.HasType ? call : throw ApiErrors.BadRequest("type must name a call, such as SUBSCRIBE");
+        }
+        catch (Exception error) when (error is InvalidProtocolBufferException or InvalidJsonException)
+        {
+            throw ApiErrors.BadRequest($"the body is not a scheduler call: {error.Message}");
+        }
+    }
+
+    /// <summary>Returns the media type of the event stream.</summary>
+    /// <exception cref="ApiException">406 if the client accepts neither.</exception>
+    public static string Negotiate(string accept) =>
+        accept.Length == 0 || accept.Contains(Json) || accept.Contains("/*") ? Json
+        : accept.Contains(Protobuf) ? Protobuf : throw ApiErrors.NotAcceptable($"set Accept to {Json} or {Protobuf}");
+
+    /// <summary>Returns an event as a RecordIO record.</summary>
+    public static byte[] Encode(Event message, string mediaType)
+    {
+        // Serializing again escapes all but ASCII, for clients that count characters instead of bytes.
+        var body = mediaType == Protobuf ? message.ToByteArray()
+            : JsonSerializer.SerializeToUtf8Bytes(JsonElement.Parse(Formatter.Format(message)));
+        return [.. Encoding.ASCII.GetBytes($"{body.Length}\n"), .. body];
+    }
+}

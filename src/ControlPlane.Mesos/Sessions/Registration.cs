@@ -1,0 +1,153 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Mesos.Protocol;
+using ControlPlane.Mesos.Tasks;
+
+namespace ControlPlane.Mesos.Sessions;
+
+/// <summary>Maintains the Framework object behind a Mesos framework. Its ID is <c>NAME.NAMESPACE</c>.</summary>
+internal sealed class Registration(ControllerContext context)
+{
+    public static readonly WriteQuery Write = new("mesos");
+
+    private const string PrincipalAnnotation = "controlplane.dev/mesos-principal";
+    private const string FailoverAnnotation = "controlplane.dev/mesos-failover-seconds";
+
+    public static string IdOf(ResourceKey framework) => $"{framework.Name}.{framework.Namespace}";
+
+    /// <summary>Returns null for a Framework that did not subscribe through the Mesos API.</summary>
+    public static TimeSpan? FailoverTimeoutOf(Framework framework) => long.TryParse(
+        framework.Metadata.Annotations?.GetValueOrDefault(FailoverAnnotation), CultureInfo.InvariantCulture,
+        out var seconds) ? Saturating.Seconds(seconds) : null;
+
+    /// <exception cref="ApiException">400 for more than one role.</exception>
+    public static string RoleOf(FrameworkInfo info) => info.Roles.Append(info.Role).Except([""]).ToList() switch
+    {
+        [] => "*",
+        [var role] => role,
+        _ => throw ApiErrors.BadRequest("framework_info has several roles; subscribe once for each"),
+    };
+
+    /// <summary>Requires the permissions to read what the event stream contains.</summary>
+    public static void RequireStreamAccess(MesosPrincipal user, string @namespace)
+    {
+        if (user.May("watch", Pod.Resource, @namespace) && user.May("watch", Offer.Resource, @namespace)) return;
+        throw ApiErrors.ForbiddenPath($"{user.Name} cannot watch pods and offers in namespace \"{@namespace}\"; run: "
+            + $"kubectl create rolebinding mesos -n {@namespace} --clusterrole controlplane:framework "
+            + $"--user {user.Name}");
+    }
+
+    /// <summary>Creates the Framework, or takes over an existing one. Either way its offers are suppressed.</summary>
+    /// <exception cref="ApiException">404 if the framework has been removed.</exception>
+    public async Task<ResourceObject> RegisterAsync(
+        MesosPrincipal user, FrameworkInfo info, CancellationToken cancellationToken)
+    {
+        var seconds = Math.Max(0, (long)Math.Ceiling(info.FailoverTimeout));
+        var metadata = new JsonObject
+        {
+            ["annotations"] = new JsonObject { [PrincipalAnnotation] = user.Name, [FailoverAnnotation] = $"{seconds}" },
+        };
+        var spec = new JsonObject { ["tasks"] = 0, ["reviveToken"] = NewToken() };
+        var document = new JsonObject { ["metadata"] = metadata, ["spec"] = spec };
+        var homes = await NamespacesAsync(user, RoleOf(info), cancellationToken);
+        if (info.Id is not { Value: { Length: > 0 } id })
+        {
+            RequireStreamAccess(user, homes[0]);
+            metadata["generateName"] = $"{TaskPods.Slug(info.Name)}-";
+            // The smallest offer that Mesos makes.
+            (spec["resources"], spec["wholeNode"]) = (new JsonObject { ["cpu"] = "10m", ["memory"] = "32Mi" }, true);
+            return await user.Client.CreateAsync(
+                Framework.Resource, homes[0], JsonSerializer.SerializeToUtf8Bytes(document), Write, cancellationToken);
+        }
+
+        var name = id.Split('.') is [{ Length: > 0 } own, var place]
+            ? new ObjectName(place, own) : throw ApiErrors.NotFound(Framework.Resource, id);
+        if (!homes.Contains(name.Namespace!))
+        {
+            throw ApiErrors.ForbiddenPath($"framework {id} is not in role \"{RoleOf(info)}\"; use its original role");
+        }
+
+        RequireStreamAccess(user, name.Namespace!);
+        var stored = await user.Client.GetAsync(new(Framework.Resource, name.Namespace, name.Name), cancellationToken);
+        return stored.As<Framework>().Metadata.Annotations?.GetValueOrDefault(PrincipalAnnotation) == user.Name
+            ? await PatchAsync(user.Client, stored.Key, document, cancellationToken)
+            : throw ApiErrors.ForbiddenPath($"framework {id} belongs to another principal; subscribe without an ID");
+    }
+
+    /// <summary>Suppresses offers, or revives them and clears the filters.</summary>
+    /// <param name="version">An optional <c>resourceVersion</c> precondition.</param>
+    public Task RequestOffersAsync(
+        ResourceKey framework, bool wanted, string? version, CancellationToken cancellationToken)
+    {
+        var patch = new JsonObject
+        {
+            ["spec"] = wanted ? new JsonObject { ["tasks"] = int.MaxValue, ["reviveToken"] = NewToken() }
+                : new JsonObject { ["tasks"] = 0 },
+        };
+        if (version is not null) patch["metadata"] = new JsonObject { ["resourceVersion"] = version };
+        return PatchAsync(context.Client, framework, patch, cancellationToken);
+    }
+
+    /// <summary>Deletes a framework's offers, so that no call that is still in flight can launch a task.</summary>
+    public async Task DiscardOffersAsync(ResourceKey framework, CancellationToken cancellationToken)
+    {
+        var offers = await context.Client.ListAsync(
+            Offer.Resource, new(framework.Namespace, $"{Framework.Label}={framework.Name}"), cancellationToken);
+        foreach (var offer in offers.Items)
+        {
+            await DeleteIfPresentAsync(context.Client, offer.Key, new(), cancellationToken);
+        }
+    }
+
+    public static async Task DeleteIfPresentAsync(
+        IResourceClient client, ResourceKey key, DeleteQuery query, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await client.DeleteAsync(key, query, cancellationToken);
+        }
+        catch (ApiException gone) when (gone.IsNotFound)
+        {
+            return;
+        }
+    }
+
+    public string NewToken() => $"{context.Random.NextInt64():x16}";
+
+    private static Task<ResourceObject> PatchAsync(
+        IResourceClient client, ResourceKey key, JsonObject patch, CancellationToken cancellationToken) =>
+        client.PatchAsync(
+            key, null, PatchKind.Merge, JsonSerializer.SerializeToUtf8Bytes(patch), Write, cancellationToken);
+
+    /// <summary>Returns the namespaces in which the account can use a role, its own first. Never empty.</summary>
+    private async Task<List<string>> NamespacesAsync(
+        MesosPrincipal user, string role, CancellationToken cancellationToken)
+    {
+        if (user.Name.Split(':') is not ["system", "serviceaccount", var own, _])
+        {
+            throw ApiErrors.ForbiddenPath($"{user.Name} is not a ServiceAccount; use `kubectl create token ACCOUNT`");
+        }
+
+        if (role == "*") return [own];
+        var usable = (await context.Client.ListAsync(Namespace.Resource, ListQuery.All, cancellationToken)).Items
+            .Where(item => role == (item.As<Namespace>().Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel)
+                is { Length: > 0 } queue ? queue : Queue.DefaultName))
+            .Select(item => item.Name).Where(name => user.May("create", Framework.Resource, name))
+            .OrderBy(name => name != own).ToList();
+        return usable.Count > 0 ? usable : throw ApiErrors.ForbiddenPath(
+            $"{user.Name} cannot use role \"{role}\": bind "
+            + $"the ClusterRole controlplane:framework to it in a namespace labeled {Queue.NamespaceLabel}={role}");
+    }
+}

@@ -1,0 +1,27 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Conformance;
+
+public sealed class HostPortTests
+{
+    [SlowFact(budgetSeconds: 300)]
+    public async Task Two_replicas_of_a_host_process_share_a_node_and_their_Service_finds_both_ports()
+    {
+        Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3 is not installed");
+        using var scratch = new Scratch();
+        await using var dev = BinaryProcess.Start(scratch.DirectoryPath, "dev", "--data", "data", "--listen",
+            "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0", "--apply",
+            Path.Combine(AppContext.BaseDirectory, "examples", "host-ports.yaml"));
+        await dev.WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+        using var cluster = new JsonCluster(scratch["data/kubeconfig"]);
+        var endpoints = await cluster.UntilAsync("/api/v1/namespaces/default/endpoints/files",
+            found => found.Items("subsets").Sum(subset => subset.Count("addresses")) == 2);
+        var ports = endpoints.Items("subsets").Select(subset => subset.Items("ports").Single().Number("port")).Order();
+        Assert.Equal([19000, 19001], ports);
+        using var http = new HttpClient();
+        foreach (var port in ports) Assert.Contains("<html", await http.GetStringAsync($"http://127.0.0.1:{port}"));
+        dev.Interrupt();
+        Assert.Equal(0, await dev.WaitForExitAsync(JsonCluster.Timeout));
+    }
+}
