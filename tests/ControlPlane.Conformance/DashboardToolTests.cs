@@ -133,7 +133,7 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
         await browser.DoAsync($"see status 500: {Markup}", "see Its selector app=tlak matches no pod",
             "find .card:has-text('persistentvolumeclaim/data is not bound')", $"see No contents {Markup}",
             $"see no database {Markup}", "see As a result, service/crash has no endpoints",
-            "match #troubles | service/typo.*production.*gate is being skipped.*persistentvolumeclaim/data",
+            "match #problem-list | service/typo.*production.*gate is being skipped.*persistentvolumeclaim/data",
             "audit problems");
         backend.Routes["/gate"] = healthy;
         await CallWebhookAsync();

@@ -98,7 +98,7 @@ internal sealed class VolumeCleaner
 
     // Never delete the data of a bound volume, or of one whose reclaim policy is not Delete.
     private bool IsToBeRemoved(PersistentVolume volume) =>
-        volume.Metadata.IsBeingDeleted && volume.FolderNode is { } node && _nodes.Contains(node)
-            && volume.Status.Phase != "Bound" && volume.Status.Reason != PersistentVolume.FolderRemoved
+        volume.Metadata.IsBeingDeleted && volume.LocalNode is { } node && _nodes.Contains(node)
+            && volume.Status.Phase != "Bound" && volume.Status.Reason != PersistentVolume.DirectoryRemoved
             && volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
 }

@@ -69,13 +69,13 @@ public sealed class GivenWorld : World, IKnownObjects
     /// <summary>Returns the world that results from applying a plan.</summary>
     public GivenWorld After(Plan plan)
     {
-        var settled = plan.Settle(this);
-        if (settled.Failures is [var failure, ..])
+        var expanded = plan.Expand(this);
+        if (expanded.Failures is [var failure, ..])
         {
             throw new InvalidOperationException($"{failure.Subject}: {failure.Error.Message}", failure.Error);
         }
 
-        return settled.Steps.Aggregate(this, (world, step) => world.After(step));
+        return expanded.Steps.Aggregate(this, (world, step) => world.After(step));
     }
 
     public override T? Get<T>(string? @namespace, string name) where T : class =>

@@ -2,7 +2,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>The cached objects against which <see cref="Plan.Settle"/> computes its writes.</summary>
+/// <summary>The cached objects against which <see cref="Plan.Expand"/> computes its writes.</summary>
 public interface IKnownObjects
 {
     /// <summary>The field manager that applies children, or null to write them with creates and patches.</summary>

@@ -125,24 +125,28 @@ public sealed class Plan
 
     /// <summary>Returns the plan with each <see cref="Own"/> step expanded into creates, patches and deletes.</summary>
     /// <param name="known">The existing objects.</param>
-    public Plan Settle(IKnownObjects known)
+    public Plan Expand(IKnownObjects known)
     {
         var owns = _steps.OfType<PlanStep.Own>().ToList();
         if (owns.Count == 0 && !_hasViewedStatus) return this;
-        var settled = new Plan { ReconcileAfter = ReconcileAfter };
-        settled._failures.AddRange(_failures);
+        var expanded = new Plan { ReconcileAfter = ReconcileAfter };
+        expanded._failures.AddRange(_failures);
         foreach (var step in _steps)
         {
             if (step is PlanStep.Patch { ViewedStatus: not null } patch)
             {
-                settled._steps.Add(UndeclaredFields.Keep(patch, known));
+                expanded._steps.Add(UndeclaredFields.Preserve(patch, known));
             }
-            else if (step is not PlanStep.Own) settled._steps.Add(step);
-            else if (ReferenceEquals(step, owns[0])) OwnedChildren.AddWrites(owns, known, settled);
+            else if (step is not PlanStep.Own) expanded._steps.Add(step);
+            else if (ReferenceEquals(step, owns[0])) OwnedChildren.AddWrites(owns, known, expanded);
         }
 
-        return settled;
+        return expanded;
     }
+
+    /// <summary>The deprecated name of <c>Expand</c>.</summary>
+    [Obsolete("Use Expand.")]
+    public Plan Settle(IKnownObjects known) => Expand(known);
 
     /// <summary>
     /// Deletes an object only if its <c>resourceVersion</c> is unchanged. Use this if the decision depends on the

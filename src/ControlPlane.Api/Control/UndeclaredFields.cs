@@ -12,7 +12,7 @@ internal static class UndeclaredFields
     private static readonly string[] ItemKeys = ["type", "name", "id"];
 
     /// <summary>Returns a status patch with the undeclared fields of the stored list items added.</summary>
-    public static PlanStep.Patch Keep(PlanStep.Patch patch, IKnownObjects known)
+    public static PlanStep.Patch Preserve(PlanStep.Patch patch, IKnownObjects known)
     {
         if (patch.Body["status"] is not { } status || known.Find(patch.Key) is not { } stored) return patch;
         var body = (JsonObject)patch.Body.DeepClone();

@@ -37,7 +37,7 @@ internal sealed class DefinitionNameAdmission(PipelineContext context) : Admissi
             .Select(record => values.Check(CustomResourceDefinition.Resource, record)).OfType<Record>()
             .Select(record => new DefinitionOutline(record.Value).Document)
             .Where(other => other.Text("spec", "group") == group && other.Text("metadata", "name") != name);
-        NameClaims.Settle(definition, others, now);
+        NameClaims.UpdateStatus(definition, others, now);
         return new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End };
     }
 }

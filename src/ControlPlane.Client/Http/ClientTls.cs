@@ -28,7 +28,11 @@ public static class ClientTls
     /// <summary>
     /// Returns options that trust the system's root CAs, for external servers such as image registries.
     /// </summary>
-    public static SslClientAuthenticationOptions TrustingMachineRoots() => Trusting([]);
+    public static SslClientAuthenticationOptions TrustingSystemRoots() => Trusting([]);
+
+    /// <summary>The deprecated name of <c>TrustingSystemRoots</c>.</summary>
+    [Obsolete("Use TrustingSystemRoots.")]
+    public static SslClientAuthenticationOptions TrustingMachineRoots() => TrustingSystemRoots();
 
     /// <summary>
     /// Returns options that skip server verification, for callers that do not need it or verify the server another way.

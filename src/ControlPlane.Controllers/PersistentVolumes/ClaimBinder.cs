@@ -109,7 +109,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             plan.Patch(volume, VolumeDocument.BindPatch(claim));
         }
 
-        if (volume.FolderNode is not null && VolumeFit.SizeOf(claim) > VolumeFit.SizeOf(volume))
+        if (volume.LocalNode is not null && VolumeFit.SizeOf(claim) > VolumeFit.SizeOf(volume))
         {
             // A directory has no size limit, so expansion only updates the recorded capacity.
             plan.Patch(volume, VolumeDocument.ExpandPatch(claim));

@@ -21,7 +21,8 @@ internal static class VolumeDocument
             {
                 ["name"] = name,
                 ["annotations"] = new JsonObject { ["pv.kubernetes.io/provisioned-by"] = StorageClass.Local },
-                ["finalizers"] = new JsonArray(PersistentVolume.ProtectionFinalizer, PersistentVolume.FolderFinalizer),
+                ["finalizers"] =
+                    new JsonArray(PersistentVolume.ProtectionFinalizer, PersistentVolume.DirectoryFinalizer),
             },
             ["spec"] = new JsonObject
             {

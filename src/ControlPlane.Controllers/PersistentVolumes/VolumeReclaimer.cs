@@ -35,7 +35,7 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         claim.Spec.VolumeName is { Length: > 0 } name ? [new(null, name)] : [];
 
     private static IEnumerable<ObjectName> TerminatingVolumesOn(Node node, World world) => world.All<PersistentVolume>()
-        .Where(volume => volume.Metadata.IsBeingDeleted && volume.FolderNode == node.Metadata.Name)
+        .Where(volume => volume.Metadata.IsBeingDeleted && volume.LocalNode == node.Metadata.Name)
         .Select(volume => new ObjectName(null, volume.Metadata.Name));
 
     private static string PhaseOf(PersistentVolume volume, World world)
@@ -56,11 +56,11 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         var before = volume.Metadata.Finalizers ?? [];
         var after = before.Remove(PersistentVolume.ProtectionFinalizer);
         // No cleanup is needed if the policy is Retain or the node has been deleted along with its data.
-        if (volume.Status.Reason == PersistentVolume.FolderRemoved
+        if (volume.Status.Reason == PersistentVolume.DirectoryRemoved
             || volume.Spec.PersistentVolumeReclaimPolicy != "Delete"
-            || volume.FolderNode is not { } node || world.Get<Node>(null, node) is null)
+            || volume.LocalNode is not { } node || world.Get<Node>(null, node) is null)
         {
-            after = after.Remove(PersistentVolume.FolderFinalizer);
+            after = after.Remove(PersistentVolume.DirectoryFinalizer);
         }
 
         if (after.Length == before.Length) return;

@@ -130,7 +130,7 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
             work,
             () => (cleanup is { Code: var code }
                 ? code.Finalize(item.As<T>(), world)
-                : _reconciler.Reconcile(item.As<T>(), world)).Settle(world),
+                : _reconciler.Reconcile(item.As<T>(), world)).Expand(world),
             cancellationToken);
         // It timed out. The next sync reports that.
         if (plan is null) return SyncResult.Done(TimeSpan.Zero);

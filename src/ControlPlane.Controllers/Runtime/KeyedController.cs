@@ -57,7 +57,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
             TKey key;
             try
             {
-                key = await Queue.TakeAsync(cancellationToken);
+                key = await Queue.DequeueAsync(cancellationToken);
             }
             catch (ChannelClosedException)
             {

@@ -69,7 +69,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
             return SyncResult.Done();
         }
 
-        var plan = _reconciler.Reconcile(resource, world).Settle(world);
+        var plan = _reconciler.Reconcile(resource, world).Expand(world);
         return ResultOf(key, plan, await Executor.ExecuteAsync(plan, cancellationToken), world);
     }
 

@@ -130,7 +130,7 @@ public sealed record PageView(
             "/" =>
             [
                 new("totals", typeof(ClusterTotals), IsWide: true),
-                new("troubles", typeof(ProblemList)), new("happening", typeof(InProgress)),
+                new("problem-list", typeof(ProblemList)), new("happening", typeof(InProgress)),
                 new("map", typeof(NodeMap), IsAside: true), new("shares", typeof(QueueTable), IsAside: true),
                 new("schedules", typeof(Schedules), IsAside: true),
             ],

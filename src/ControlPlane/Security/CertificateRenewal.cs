@@ -20,13 +20,13 @@ internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider tim
                     var old = adminExpiry is { } end
                         ? $"; kubeconfigs with the old administrator certificate work until {end:yyyy-MM-dd}"
                         : "";
-                    logger.LogInformation("renewed certificates in {Folder}{Old}", identity, old);
+                    logger.LogInformation("renewed certificates in {Directory}{Old}", identity, old);
                 }
             }
             catch (Exception rejected) when (rejected is CommandException or IOException or UnauthorizedAccessException)
             {
                 logger.LogError(
-                    "cannot renew the certificates in {Folder}; the server certificate expires on "
+                    "cannot renew the certificates in {Directory}; the server certificate expires on "
                     + "{End:yyyy-MM-dd}: {Reason}",
                     identity, identity.Certificate.Current.NotAfter, rejected.Message);
             }

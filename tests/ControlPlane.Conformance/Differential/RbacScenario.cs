@@ -39,17 +39,17 @@ internal sealed class RbacScenario(int seed)
     ];
 
     /// <summary>Returns a role or a binding for a user to create.</summary>
-    public JsonObject NextGrant() => Chance(2) ? Binding("new", NextScope()) : Role("new", NextScope(), 1);
+    public JsonObject NextGrant() => OneIn(2) ? Binding("new", NextScope()) : Role("new", NextScope(), 1);
 
     public Subject NextUser() => new(
-        Chance(3) ? $"system:serviceaccount:{Pick(Namespaces)}:s{seed}" : Pick($"u{seed}", $"u{seed}", $"g{seed}"),
-        Chance(3) ? "other" : Pick($"g{seed}", $"g{seed}", $"u{seed}"));
+        OneIn(3) ? $"system:serviceaccount:{Pick(Namespaces)}:s{seed}" : Pick($"u{seed}", $"u{seed}", $"g{seed}"),
+        OneIn(3) ? "other" : Pick($"g{seed}", $"g{seed}", $"u{seed}"));
 
     public JsonObject NextReview()
     {
         var (user, (group, resource, subresource, _)) = (NextUser(), Pick(Targets));
         var spec = new JsonObject { ["user"] = user.Name, ["groups"] = List(user.Group) };
-        if (Chance(5))
+        if (OneIn(5))
         {
             spec["nonResourceAttributes"] = new JsonObject { ["verb"] = Pick("get", "post"), ["path"] = Pick(Paths) };
         }
@@ -58,8 +58,8 @@ internal sealed class RbacScenario(int seed)
             spec["resourceAttributes"] = new JsonObject
             {
                 ["verb"] = Pick([.. Verbs, "*"]),
-                ["group"] = Chance(10) ? "*" : group,
-                ["resource"] = Chance(10) ? "*" : resource,
+                ["group"] = OneIn(10) ? "*" : group,
+                ["resource"] = OneIn(10) ? "*" : resource,
                 ["subresource"] = subresource,
                 ["namespace"] = NextScope() ?? "",
                 ["name"] = Pick([.. Names, "", ""]),
@@ -106,14 +106,14 @@ internal sealed class RbacScenario(int seed)
         return role;
     }
 
-    private JsonObject Rule(bool isClusterWide) => isClusterWide && Chance(5)
+    private JsonObject Rule(bool isClusterWide) => isClusterWide && OneIn(5)
         ? new() { ["verbs"] = Some("get", "post", "*"), ["nonResourceURLs"] = Some([.. Paths, "*", "/logs/*", "/l*"]) }
         : new()
         {
             ["verbs"] = Some([.. Verbs, "update", "*", "*", "*", "bind", "escalate"]),
             ["apiGroups"] = Some("", "", "apps", "*", Group),
             ["resources"] = Some(ResourcePatterns),
-            ["resourceNames"] = Chance(3) ? Some([.. Names, "*", "", $"r{seed}-0"]) : null,
+            ["resourceNames"] = OneIn(3) ? Some([.. Names, "*", "", $"r{seed}-0"]) : null,
         };
 
     private JsonObject Binding(string name, string? @namespace)
@@ -121,7 +121,7 @@ internal sealed class RbacScenario(int seed)
         var binding = Document("RoleBinding", name, @namespace);
         binding["roleRef"] = new JsonObject
         {
-            ["kind"] = @namespace is not null && Chance(3) ? "Role" : "ClusterRole",
+            ["kind"] = @namespace is not null && OneIn(3) ? "Role" : "ClusterRole",
             ["name"] = $"r{seed}-{_random.Next(2)}",
         };
         binding["subjects"] = new JsonArray(NextSubject(@namespace), NextSubject(@namespace));
@@ -136,13 +136,13 @@ internal sealed class RbacScenario(int seed)
         {
             ["kind"] = "ServiceAccount",
             ["name"] = $"s{seed}",
-            ["namespace"] = bindingNamespace is not null && Chance(2) ? null : Pick(Namespaces),
+            ["namespace"] = bindingNamespace is not null && OneIn(2) ? null : Pick(Namespaces),
         },
     };
 
-    private string? NextScope() => Chance(3) ? null : Pick(Namespaces);
+    private string? NextScope() => OneIn(3) ? null : Pick(Namespaces);
 
-    private bool Chance(int oneIn) => _random.Next(oneIn) == 0;
+    private bool OneIn(int count) => _random.Next(count) == 0;
 
     private T Pick<T>(params T[] values) => values[_random.Next(values.Length)];
 

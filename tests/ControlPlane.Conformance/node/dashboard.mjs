@@ -28,7 +28,7 @@ import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
 
 const [executablePath, link, folder] = process.argv.slice(2);
-const patience = { timeout: 60_000 };
+const waitOptions = { timeout: 60_000 };
 const browser = await chromium.launch({
   executablePath,
   args: ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
@@ -40,29 +40,29 @@ page.on("pageerror", (error) => mistakes.push(error.message));
 page.on("console", (message) => { if (message.text().includes("Content Security Policy")) mistakes.push(message.text()); });
 
 const commands = {
-  see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(patience),
+  see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(waitOptions),
   open: (path) => page.goto(new URL(path, link).href),
   async paint(path) {
     await commands.open(path);
-    await page.waitForFunction(() => document.querySelector("#map .cell"), null, patience);
+    await page.waitForFunction(() => document.querySelector("#map .cell"), null, waitOptions);
     await page.evaluate(() => new Promise((drawn) => requestAnimationFrame(() => setTimeout(drawn))));
   },
-  find: (selector) => page.locator(selector).first().waitFor(patience),
-  hover: (text) => page.getByRole("link", { name: text }).first().hover(patience),
+  find: (selector) => page.locator(selector).first().waitFor(waitOptions),
+  hover: (text) => page.getByRole("link", { name: text }).first().hover(waitOptions),
   press: (key) => page.keyboard.press(key),
-  click: (label) => page.getByRole("button", { name: label }).first().click(patience),
-  "click-link": (text) => page.getByRole("link", { name: text }).first().click(patience),
-  follow: (selector) => page.locator(selector).first().click(patience),
-  at: (path) => page.waitForURL((url) => url.pathname + url.search === path, patience),
+  click: (label) => page.getByRole("button", { name: label }).first().click(waitOptions),
+  "click-link": (text) => page.getByRole("link", { name: text }).first().click(waitOptions),
+  follow: (selector) => page.locator(selector).first().click(waitOptions),
+  at: (path) => page.waitForURL((url) => url.pathname + url.search === path, waitOptions),
   type: (text) => page.keyboard.type(text),
   async "back-to"(text) {
-    const deadline = Date.now() + patience.timeout;
+    const deadline = Date.now() + waitOptions.timeout;
     await page.locator("#time").focus();
     while (!(await page.getByText(text).first().isVisible())) {
       if (Date.now() > deadline) throw new Error("it was never there");
       for (let second = 0; second < 3; second++) await page.keyboard.press("ArrowLeft");
       // A historical page is rendered in one update and does not change afterward.
-      await page.waitForFunction(() => document.getElementById("moment").textContent.includes("as of"), null, patience);
+      await page.waitForFunction(() => document.getElementById("moment").textContent.includes("as of"), null, waitOptions);
       await page.getByText(text).first().waitFor({ timeout: 1_000 }).catch(() => {});
     }
   },
@@ -87,7 +87,7 @@ const commands = {
     }
   },
   async inspect() {
-    await page.locator("#moment *").first().waitFor({ ...patience, state: "attached" });
+    await page.locator("#moment *").first().waitFor({ ...waitOptions, state: "attached" });
     if (await page.locator("x-injected, [x-injected]").count() > 0) throw new Error("a user's text became markup");
     await commands.fits();
     await commands.judged();
@@ -103,7 +103,7 @@ const commands = {
   async absent(text) {
     if ((await page.content()).includes(text)) throw new Error("the page contains it");
   },
-  choose: (option) => page.locator("main select").first().selectOption(option, patience),
+  choose: (option) => page.locator("main select").first().selectOption(option, waitOptions),
   async "log-in"(address) {
     await page.goto("about:blank");
     await page.goto(address);

@@ -19,7 +19,7 @@ public sealed partial class PictureTests
     }
 
     [Fact]
-    public void Every_project_says_why_it_exists()
+    public void Every_project_has_a_description()
     {
         var silent = Repository.Files("src", ".csproj")
             .Where(path => !Repository.Read(path).Contains("Reason to exist:"));

@@ -42,7 +42,7 @@ public sealed class PurityTests
 
     [Theory]
     [MemberData(nameof(PureProjects))]
-    public void A_pure_project_names_no_clock_task_lock_file_socket_or_chance(string project)
+    public void A_pure_project_names_no_clock_task_lock_file_socket_or_randomness(string project)
     {
         var impure = Names(Path.Combine(AppContext.BaseDirectory, $"ControlPlane.{project}.dll"))
             .Where(name => !(project == "Api" && AllowedInApi.Contains(name)))

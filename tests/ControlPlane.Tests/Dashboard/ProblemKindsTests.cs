@@ -179,7 +179,7 @@ public sealed class ProblemKindsTests
         for (var i = 10; i < 62; i++) Add("Service", $"ns/s{i}", "spec: {selector: {app: none}}");
         await using var services = new ServiceCollection().BuildServiceProvider();
         var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
-            new("troubles", typeof(ProblemList)), Cluster, PageView.Find("/", KindTable.Served)!);
+            new("problem-list", typeof(ProblemList)), Cluster, PageView.Find("/", KindTable.Served)!);
         Assert.Equal(10, html.AsSpan().Count("<article"));
         Assert.Matches("(?s)52 problems.*service/s59.*And 2 more.*Waiting for capacity.*pod/queued.*&lt;b&gt;", html);
     }

@@ -116,7 +116,7 @@ public sealed class UntrustedCertificateTests : IDisposable
         using var http = new HttpMessageInvoker(new SocketsHttpHandler
         {
             UseProxy = false,
-            SslOptions = ClientTls.TrustingMachineRoots(),
+            SslOptions = ClientTls.TrustingSystemRoots(),
         });
 
         var rejection = await CallUntrustedServerAsync(port =>

@@ -15,7 +15,7 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
         AllowAutoRedirect = false,
         UseCookies = false,
         ConnectTimeout = TimeSpan.FromSeconds(15),
-        SslOptions = ClientTls.TrustingMachineRoots(),
+        SslOptions = ClientTls.TrustingSystemRoots(),
     };
 
     /// <summary>

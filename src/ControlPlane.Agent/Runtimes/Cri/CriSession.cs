@@ -21,7 +21,7 @@ internal sealed class CriSession
     private const int Status = 1, Stdout = 3, Stderr = 5, ResizeStream = 5, Stdin = 7;
 
     private static readonly HttpMessageInvoker Http =
-        new(new SocketsHttpHandler { UseProxy = false, SslOptions = ClientTls.TrustingMachineRoots() });
+        new(new SocketsHttpHandler { UseProxy = false, SslOptions = ClientTls.TrustingSystemRoots() });
 
     private readonly CancellationTokenSource _ending = new();
 

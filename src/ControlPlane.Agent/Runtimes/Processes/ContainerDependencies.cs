@@ -86,7 +86,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
 
         if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
         if (volume.Spec.Local is { } local) return HostPaths.Prepare(claim, new(local.Path, "Directory"));
-        if (volume.FolderNode == node)
+        if (volume.LocalNode == node)
         {
             var directory = _volumes.Ensure(volume);
             if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return directory;
@@ -95,7 +95,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
             return directory;
         }
 
-        throw new CannotRunException(volume.FolderNode is { } other
+        throw new CannotRunException(volume.LocalNode is { } other
             ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node}: remove spec.nodeName"
             : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" has an unsupported type; "
                 + "supported are storage class local, and hostPath and local volumes");

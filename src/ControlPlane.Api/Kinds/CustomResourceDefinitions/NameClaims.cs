@@ -10,9 +10,14 @@ public static class NameClaims
 {
     private static readonly string[] Single = ["plural", "singular", "kind", "listKind"];
 
+    /// <summary>The deprecated name of <c>UpdateStatus</c>.</summary>
+    [Obsolete("Use UpdateStatus.")]
+    public static void Settle(JsonObject definition, IEnumerable<JsonObject> others, DateTimeOffset now) =>
+        UpdateStatus(definition, others, now);
+
     /// <summary>Updates a definition's accepted names, conditions and stored versions.</summary>
     /// <param name="others">The other definitions in the group.</param>
-    public static void Settle(JsonObject definition, IEnumerable<JsonObject> others, DateTimeOffset now)
+    public static void UpdateStatus(JsonObject definition, IEnumerable<JsonObject> others, DateTimeOffset now)
     {
         var taken = others.SelectMany(other => NamesOf(other.Object("status", "acceptedNames"))).ToHashSet();
         var wanted = definition.Object("spec", "names") ?? [];

@@ -19,10 +19,18 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     /// <summary>
     /// The finalizer that blocks a volume's deletion until the node's agent has removed its directory.
     /// </summary>
-    public const string FolderFinalizer = "controlplane.dev/folder";
+    public const string DirectoryFinalizer = "controlplane.dev/folder";
 
     /// <summary>The status reason of a volume whose directory the agent has removed.</summary>
-    public const string FolderRemoved = "FolderRemoved";
+    public const string DirectoryRemoved = "FolderRemoved";
+
+    /// <summary>The deprecated name of <c>DirectoryFinalizer</c>.</summary>
+    [Obsolete("Use DirectoryFinalizer.")]
+    public const string FolderFinalizer = DirectoryFinalizer;
+
+    /// <summary>The deprecated name of <c>DirectoryRemoved</c>.</summary>
+    [Obsolete("Use DirectoryRemoved.")]
+    public const string FolderRemoved = DirectoryRemoved;
 
     /// <summary>The CSI volume attribute that names the node with the volume's directory.</summary>
     public const string NodeAttribute = "node";
@@ -41,8 +49,13 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
 
     /// <summary>The node whose agent manages the volume's directory, or null for any other volume.</summary>
     [JsonIgnore]
-    public string? FolderNode => Spec.Csi is { Driver: StorageClass.Local } directory
+    public string? LocalNode => Spec.Csi is { Driver: StorageClass.Local } directory
         ? directory.VolumeAttributes?.GetValueOrDefault(NodeAttribute) : null;
+
+    /// <summary>The deprecated name of <c>LocalNode</c>.</summary>
+    [Obsolete("Use LocalNode.")]
+    [JsonIgnore]
+    public string? FolderNode => LocalNode;
 }
 
 public sealed record VolumeSpec

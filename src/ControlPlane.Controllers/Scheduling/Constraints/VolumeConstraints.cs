@@ -70,7 +70,7 @@ internal sealed class VolumeConstraints(Func<ResourceDescriptor, string?, string
         var name = claim.Metadata.Name;
         if (VolumeOf(claim) is { } volume)
         {
-            if (volume.FolderNode is { } directoryNode) return On(directoryNode, name);
+            if (volume.LocalNode is { } directoryNode) return On(directoryNode, name);
             return volume.Spec.NodeAffinity?.Required is { } required
                 ? new(
                     PodConstraints.TermsOf(required),

@@ -22,7 +22,7 @@ public abstract class ResizeTests(AgentRuntime runtime) : RuntimeTests(runtime)
             : "memory.max cpu.max") + "); sleep 0.1; done";
 
     [Fact(Explicit = true)]
-    public async Task A_resize_changes_the_limits_in_place_or_by_a_restart_as_the_resizePolicy_says()
+    public async Task A_resize_changes_the_limits_in_place_or_by_a_restart_according_to_resizePolicy()
     {
         Node.Start("p", $$$"""
             restartPolicy: OnFailure

@@ -168,7 +168,7 @@ public abstract class SpecFieldTests(AgentRuntime runtime) : RuntimeTests(runtim
     }
 
     [Fact(Explicit = true)]
-    public async Task A_claim_is_given_to_the_fsGroup_as_the_fsGroupChangePolicy_says_and_may_be_read_only()
+    public async Task A_claim_gets_its_fsGroup_according_to_fsGroupChangePolicy_and_may_be_read_only()
     {
         Agent.Api.Create(PersistentVolume.Resource, RuntimeNode.Parse("""
             metadata: {name: pv}

@@ -146,7 +146,7 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
     }
 
     [Fact(Explicit = true)]
-    public async Task A_hostPath_is_created_or_awaited_as_its_type_says()
+    public async Task A_hostPath_is_created_or_awaited_according_to_its_type()
     {
         Node.Start("p", $$$"""
             containers:
@@ -168,7 +168,7 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
     }
 
     [Fact(Explicit = true)]
-    public async Task Mounts_propagate_as_mountPropagation_says_and_their_files_outlive_the_pod()
+    public async Task Mounts_propagate_according_to_mountPropagation_and_their_files_outlive_the_pod()
     {
         await File.WriteAllTextAsync($"{Agent.Shared}/kept", "");
         Node.Start("p", $$$"""

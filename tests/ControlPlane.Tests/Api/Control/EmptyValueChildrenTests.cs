@@ -35,7 +35,7 @@ public sealed class EmptyValueChildrenTests
             + "'selector':{'matchLabels':{'app':'a'}},'template':{'metadata':{'labels':{'app':'a'}},'spec':{"
             + "'hostNetwork':false,'volumes':[],'containers':[{'name':'c','image':'i','imagePullPolicy':'','args':[],"
             + "'env':[{'name':'A','value':'" + value + "'}]}]}}}}");
-        return new Plan().Own(owner, new Manifest(Deployment.Resource, child)).Settle(new Known(_api)).Steps;
+        return new Plan().Own(owner, new Manifest(Deployment.Resource, child)).Expand(new Known(_api)).Steps;
     }
 
     private sealed class Known(TestApi api) : IKnownObjects

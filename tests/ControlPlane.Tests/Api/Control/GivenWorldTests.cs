@@ -20,14 +20,14 @@ public sealed class GivenWorldTests
         world = world.After(plan);
         Assert.Equal("one", world.Get<ConfigMap>("ns", "hello")!.Data!["index.html"]);
         Assert.Equal(["hello", "other"], world.OwnedBy<ConfigMap>(Owner).Select(item => item.Metadata.Name));
-        Assert.Empty(plan.Settle(world).Steps);
+        Assert.Empty(plan.Expand(world).Steps);
     }
 
     [Fact]
     public void A_drifted_child_is_patched_and_undeclared_children_are_deleted()
     {
         var world = World.Of(Owner).After(new Plan().Own(Owner, Page("one"), Other));
-        var plan = new Plan().Own(Owner, Page("two")).Settle(world);
+        var plan = new Plan().Own(Owner, Page("two")).Expand(world);
         Assert.Collection(
             plan.Steps,
             step => Assert.Equal(
@@ -47,7 +47,7 @@ public sealed class GivenWorldTests
     public void An_owner_that_is_being_deleted_gets_no_children()
     {
         var leaving = Owner with { Metadata = Owner.Metadata with { DeletionTimestamp = DateTimeOffset.UnixEpoch } };
-        Assert.Empty(new Plan().Own(leaving, Page("one")).Settle(World.Of(leaving)).Steps);
+        Assert.Empty(new Plan().Own(leaving, Page("one")).Expand(World.Of(leaving)).Steps);
     }
 
     [Fact]

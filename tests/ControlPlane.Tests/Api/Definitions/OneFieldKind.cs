@@ -20,7 +20,7 @@ internal sealed class OneFieldKind
             "served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","properties":{"x":SCHEMA}}}}]}}
             """.Replace("SCHEMA", schema))!.AsObject();
         KindTable.RulesOf(CustomResourceDefinition.Resource).Default(Definition);
-        NameClaims.Settle(Definition, [], default);
+        NameClaims.UpdateStatus(Definition, [], default);
     }
 
     public JsonObject Definition { get; }

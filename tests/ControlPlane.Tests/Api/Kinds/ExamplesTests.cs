@@ -70,7 +70,7 @@ public class ExamplesTests
         {
             var definition = (JsonObject)manifest.Root;
             KindTable.RulesOf(CustomResourceDefinition.Resource).Default(definition);
-            NameClaims.Settle(definition, [], default);
+            NameClaims.UpdateStatus(definition, [], default);
             foreach (var kind in CustomDefinition.Read(definition, 1)!.Served) yield return kind;
         }
     }

@@ -25,7 +25,7 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
     }
 
     [Fact]
-    public async Task A_followed_log_arrives_as_it_is_written_and_its_agent_is_told_when_the_reader_leaves()
+    public async Task A_followed_log_arrives_as_it_is_written_and_its_agent_stops_when_the_reader_disconnects()
     {
         var @namespace = await RunningPodAsync("sim-00002");
         await using var agent = await FakeAgent.ConnectAsync(server, "sim-00002");

@@ -48,7 +48,7 @@ public sealed class SpdyTests
     }
 
     [Fact]
-    public async Task A_client_opens_a_stream_writes_and_is_answered()
+    public async Task A_client_opens_a_stream_writes_and_gets_a_response()
     {
         var open = Convert.FromHexString(First);
         var wire = new Wire(

@@ -107,7 +107,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public async Task From_any_revision_and_by_any_step_a_cursor_sees_what_the_history_says()
+    public async Task From_any_revision_and_by_any_step_a_cursor_matches_the_history()
     {
         var store = new LocalStore();
         await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));

@@ -52,7 +52,7 @@ public sealed class WatchTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task A_client_with_a_revision_of_another_history_is_told_to_list_again()
+    public async Task A_client_with_a_revision_of_another_history_must_relist()
     {
         var path = $"/api/v1/namespaces/{await server.NewNamespaceAsync()}/configmaps";
         using var watch = await WatchStream.OpenAsync(

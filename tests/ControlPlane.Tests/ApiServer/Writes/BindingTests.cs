@@ -11,7 +11,7 @@ namespace ControlPlane.Tests.ApiServer.Writes;
 public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
-    public async Task A_round_of_bindings_binds_what_it_can_and_says_why_not_of_the_rest()
+    public async Task A_round_of_bindings_binds_what_it_can_and_reports_errors_for_the_rest()
     {
         var @namespace = await server.NewNamespaceAsync();
         var first = await CreatePodAsync(@namespace, "a");

@@ -57,7 +57,7 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
     [InlineData("", 1, 2, 429)]
     [InlineData("", 2, 2, 201)]
     [InlineData(""","unhealthyPodEvictionPolicy":"AlwaysAllow" """, 1, 2, 201)]
-    public async Task A_pod_that_is_not_ready_may_go_when_enough_others_are_healthy_or_the_budget_says_so(
+    public async Task An_unready_pod_is_evicted_if_enough_others_are_healthy_or_the_policy_allows_it(
         string policy, int healthy, int desired, int expected)
     {
         var space = await server.NewNamespaceAsync();

@@ -78,17 +78,17 @@ public sealed class WorkQueueTests
         using var queue = NewQueue();
         queue.Add("a");
         queue.Add("b");
-        Assert.Equal("a", await queue.TakeAsync(CancellationToken.None));
+        Assert.Equal("a", await queue.DequeueAsync(CancellationToken.None));
         queue.Add("a");
         queue.AddAfter("late", TimeSpan.FromSeconds(1));
         queue.Complete();
         Assert.False(queue.Add("c"));
-        Assert.Equal("b", await queue.TakeAsync(CancellationToken.None));
+        Assert.Equal("b", await queue.DequeueAsync(CancellationToken.None));
         queue.Done("b");
         queue.Done("a");
-        Assert.Equal("a", await queue.TakeAsync(CancellationToken.None));
+        Assert.Equal("a", await queue.DequeueAsync(CancellationToken.None));
         queue.Done("a");
-        await Assert.ThrowsAsync<ChannelClosedException>(async () => await queue.TakeAsync(CancellationToken.None));
+        await Assert.ThrowsAsync<ChannelClosedException>(async () => await queue.DequeueAsync(CancellationToken.None));
     }
 
     [Fact]

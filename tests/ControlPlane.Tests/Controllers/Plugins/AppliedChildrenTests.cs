@@ -62,7 +62,7 @@ public sealed class AppliedChildrenTests : IAsyncDisposable
     {
         var site = _rig.Create("site", """{"image":"a","minReadySeconds":"5","revisionHistoryLimit":"3"}""");
         var world = World.Of(site.As<ConfigMap>());
-        var create = (PlanStep.Create)Reconcile(site.As<ConfigMap>(), world).Settle(world).Steps.Single();
+        var create = (PlanStep.Create)Reconcile(site.As<ConfigMap>(), world).Expand(world).Steps.Single();
         var uid = (await _rig.Api.CreateAsync(
             Deployment.Resource, "ns", System.Text.Encoding.UTF8.GetBytes(create.Document.ToJsonString()),
             new("scripted"), TestContext.Current.CancellationToken)).Uid;

@@ -92,7 +92,7 @@ public sealed class LinearizabilityCheckerTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void What_one_copy_answered_is_always_accepted(bool isList)
+    public void A_single_copy_history_is_always_accepted(bool isList)
     {
         for (var seed = 0; seed < 60; seed++)
         {

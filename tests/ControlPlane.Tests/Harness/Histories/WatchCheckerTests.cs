@@ -22,7 +22,7 @@ public sealed class WatchCheckerTests
     }
 
     [Fact]
-    public void What_every_watcher_was_told_is_gone_is_covered_by_none()
+    public void A_range_that_was_compacted_for_every_watcher_is_not_covered()
     {
         var first = new WatchRecord("first", "", 1, null,
             [new Receipt.Changed(A1), new Receipt.Compacted(4), new Receipt.Resumed(4), new Receipt.Changed(A4)]);
@@ -35,7 +35,7 @@ public sealed class WatchCheckerTests
     }
 
     [Fact]
-    public void A_gap_a_repeat_and_a_step_back_are_told_apart()
+    public void A_gap_a_repeat_and_a_regression_are_distinguished()
     {
         Assert.Contains("a gap: a = \"4\" at revision 4 came before a = nothing at revision 3",
             Check(1, 4, "", A1, B2, A4));

@@ -67,7 +67,7 @@ internal sealed class ScenarioCluster : IScenarioTarget
             case "cluster":
                 Create(int.Parse(words[1]), words[2..]);
                 break;
-            case "patience":
+            case "expire-leader":
                 ExpireLeaderContact();
                 break;
             case "elect":
