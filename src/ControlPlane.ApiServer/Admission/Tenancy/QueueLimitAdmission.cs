@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
@@ -18,8 +19,8 @@ namespace ControlPlane.ApiServer.Admission.Tenancy;
 /// <c>spec.nodeName</c>, and resizing a bound pod.
 /// </summary>
 /// <remarks>
-/// It counts the queue's bound pods in the store, which is affordable because both writes are rare. A round that the
-/// scheduler commits at the same moment is not counted.
+/// It counts the queue's bound pods and open offers in the store, which is affordable because both writes are rare. A
+/// round that the scheduler commits at the same moment is not counted.
 /// </remarks>
 internal sealed class QueueLimitAdmission(StoredValueValidator values) : AdmissionPlugin
 {
@@ -74,11 +75,14 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
     private Dictionary<string, Quantity> UsageOf(StoreView view, Func<Record, bool> isInQueue)
     {
         var used = new Dictionary<string, Quantity>();
-        var pods = values.All<Namespace>(view, null).Where(found => isInQueue(found.Record))
-            .SelectMany(found => values.All<Pod>(view, found.Object.Metadata.Name)).Select(found => found.Object)
+        var namespaces = values.All<Namespace>(view, null).Where(found => isInQueue(found.Record))
+            .Select(found => found.Object.Metadata.Name).ToList();
+        var offers = namespaces.SelectMany(name => values.All<Offer>(view, name)).Select(found => found.Object)
+            .Where(offer => offer.IsOpen);
+        var pods = namespaces.SelectMany(name => values.All<Pod>(view, name)).Select(found => found.Object)
             .Where(
                 pod => !string.IsNullOrEmpty(pod.Spec.NodeName) && pod.Status.Phase is not ("Succeeded" or "Failed"));
-        foreach (var (resource, amount) in pods.SelectMany(DemandOf))
+        foreach (var (resource, amount) in pods.SelectMany(DemandOf).Concat(offers.SelectMany(DemandOf)))
         {
             used[resource] = used.GetValueOrDefault(resource) + amount;
         }
@@ -104,6 +108,9 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
 
         return limit;
     }
+
+    private static IEnumerable<KeyValuePair<string, Quantity>> DemandOf(Offer offer) =>
+        (offer.Spec.Resources?.Keys ?? []).Select(name => KeyValuePair.Create(name, offer.AmountOf(name)));
 
     private static SortedDictionary<string, Quantity> DemandOf(JsonObject? pod) =>
         pod is null ? [] : DemandOf(pod.Deserialize(Pod.TypeInfo)!);

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
@@ -55,6 +56,23 @@ public sealed class OfferAcceptanceTests
         Assert.Contains(message, (await Assert.ThrowsAsync<ApiException>(() => AcceptAsync(PodOf("a"), bad))).Message);
         Assert.Empty(_api.All<Pod>());
         Assert.True(_api.Find(Key)!.As<Offer>().IsOpen);
+    }
+
+    [Fact]
+    public async Task An_open_offer_counts_against_the_queue_limit_of_a_pod_that_names_its_node()
+    {
+        _api.Create(Queue.Resource, Given.Parse("{'metadata':{'name':'default'},'spec':{'limit':{'cpu':3}}}"));
+        Assert.Contains("It uses 3", Assert.Throws<ApiException>(CreateBoundPod).Message);
+        await AcceptAsync(PodOf("a"));
+        CreateBoundPod();
+        Assert.Equal(["a", "b"], _api.All<Pod>().Select(pod => pod.Metadata.Name));
+
+        void CreateBoundPod()
+        {
+            var pod = PodOf("b");
+            pod["spec"]!["nodeName"] = "n";
+            _api.Create(Pod.Resource, pod);
+        }
     }
 
     [Fact]
