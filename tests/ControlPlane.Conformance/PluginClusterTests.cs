@@ -15,6 +15,7 @@ public sealed class PluginClusterTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
     public async Task A_plugin_has_its_own_identity_and_admits_and_logs_through_every_server()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 3);
