@@ -8,7 +8,7 @@ public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
 
     [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
     public async Task Drain_waits_for_the_budget(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);

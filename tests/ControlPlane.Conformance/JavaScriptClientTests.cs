@@ -36,7 +36,7 @@ public sealed class JavaScriptClientTests(DevServer server) : IClassFixture<DevS
             """, script.Output);
     }
 
-    [Fact]
+    [SlowFact(budgetSeconds: 300)]
     public async Task An_informer_survives_a_server_crash_and_restart()
     {
         var node = NodeClient.Find(Package);

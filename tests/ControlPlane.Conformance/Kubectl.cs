@@ -24,6 +24,9 @@ internal sealed class Kubectl
     /// <summary>The newest version in every run, and older ones only with the slow tests.</summary>
     public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Newest), Slow("1.32")];
 
+    /// <summary>The same two versions, both only with the slow tests.</summary>
+    public static TheoryData<string> VersionsSlowly() => [Slow(Newest), Slow("1.32")];
+
     /// <summary>The newest version and the oldest supported one.</summary>
     public static TheoryData<string> NewestAndOldest() => [new TheoryDataRow<string>(Newest), Slow("1.27")];
 

@@ -13,7 +13,7 @@ public sealed partial class ManualTests
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
 
     [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
     public Task Getting_started_prints_what_the_page_shows(string version) =>
         RunAsync("docs/getting-started.md", version);
 

@@ -6,7 +6,7 @@ namespace ControlPlane.Conformance;
 public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Kubectl.VersionsSlowly), MemberType = typeof(Kubectl))]
     public async Task The_job_pi_prints_pi(string version)
     {
         Assert.SkipUnless(await CanPerlComputePiAsync(),

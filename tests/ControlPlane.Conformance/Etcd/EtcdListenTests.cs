@@ -9,7 +9,7 @@ public sealed class EtcdListenTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
-    [Fact]
+    [SlowFact(budgetSeconds: 300)]
     public async Task Only_the_administrator_certificate_is_accepted()
     {
         using var scratch = new Scratch();

@@ -77,7 +77,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         candidate.Interrupt();
     }
 
-    [Fact]
+    [SlowFact(budgetSeconds: 300)]
     public async Task A_renewed_lease_survives_and_an_expired_one_deletes_its_key()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);

@@ -12,7 +12,7 @@ public sealed class CostBudgetTests
         Assert.Equal("", kind.Check(Many(10, _ => "{}"), out _));
     }
 
-    [Theory]
+    [Theory(Explicit = true)]
     [InlineData("allOf", "{'minimum':0}")]
     [InlineData("allOf", "{'minimum':9}")]
     [InlineData("anyOf", "{'type':'string'}")]

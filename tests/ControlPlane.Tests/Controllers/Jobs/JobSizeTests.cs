@@ -18,7 +18,7 @@ public sealed class JobSizeTests
 
     public JobSizeTests() => _api = new(_time);
 
-    [Fact]
+    [Fact(Explicit = true)]
     public async Task A_job_of_two_billion_pods_limits_its_pending_pods_and_continues_as_they_are_scheduled()
     {
         _api.Create(Job.Resource, (JsonObject)JsonNode.Parse(

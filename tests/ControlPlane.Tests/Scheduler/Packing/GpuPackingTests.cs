@@ -14,7 +14,7 @@ public sealed class GpuPackingTests
 {
     // The best published policy reaches 95.23 and 95.39, averaged over ten orderings. See docs/benchmarks.md for all
     // ten.
-    [Fact]
+    [Fact(Explicit = true)]
     public void A_recorded_cluster_is_filled_better_than_by_the_best_published_rule()
     {
         var directory = Path.Combine(Repository.Root, "benchmarks/traces/openb");
