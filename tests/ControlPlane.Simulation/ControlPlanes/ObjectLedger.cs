@@ -41,6 +41,7 @@ internal sealed class ObjectLedger
     // The UIDs of the guarded service's pods that have been ready and were not evicted while ready.
     private readonly HashSet<string> _guarded = [];
     private readonly string _podPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Pod.Resource, null));
+    private readonly string _offerPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Offer.Resource, null));
     private readonly string _jobPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Job.Resource, null));
     private Revision _read;
     private Fingerprint _fingerprint;
@@ -89,7 +90,7 @@ internal sealed class ObjectLedger
         if (change.Current is { } current) _fingerprint.Add(current.Value.Span);
         var key = Encoding.UTF8.GetString(change.Key.Span);
         Written.Add($"{(change.Current is null ? "deleted" : change.Previous is null ? "created" : "changed")} {key}");
-        if (HasTwoLeaders && change.Previous is null && ObjectKeys.IsOf(Offer.Resource, change.Key.Span))
+        if (HasTwoLeaders && change.Previous is null && key.StartsWith(_offerPrefix, StringComparison.Ordinal))
         {
             _offeredByTwo.Add(ObjectKeys.NameOf(Offer.Resource, change.Key.Span).Name);
         }
