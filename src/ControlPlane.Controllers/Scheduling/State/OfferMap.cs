@@ -44,6 +44,9 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
 
     public IReadOnlyList<HeldOffer> On(string nodeName) => _byNode.GetValueOrDefault(nodeName) ?? [];
 
+    /// <summary>Returns the queue to which an offer is charged, or null if that does not exist.</summary>
+    public QueueNode? QueueOf(HeldOffer offer) => _charged[offer];
+
     public string NewName(ScheduledFramework framework) => $"{framework.Name.Name}-{NamePrefix}{_nameCount++:x}";
 
     /// <summary>Applies a change to an Offer, which an earlier leader may have made.</summary>

@@ -37,13 +37,22 @@ internal static class QueueStatuses
                 new KeyValuePair<int, Int128>(amount.Key, (Int128)((double)amount.Value * part))));
         }
 
+        // Offers count toward the share, but `used` reports pods: its pod count is shown as running.
+        var used = tree.All.ToDictionary(node => node, tree.UsageOf);
+        foreach (var offer in state.Offers.All)
+        {
+            if (state.Offers.QueueOf(offer) is not { } node) continue;
+            AddUp(used, node, offer.Requests.Select(request =>
+                new KeyValuePair<int, Int128>(request.Resource, -request.Amount)));
+        }
+
         return tree.All.ToDictionary(node => node.Name, StatusOf);
 
         JsonObject StatusOf(QueueNode node)
         {
             var status = new JsonObject
             {
-                ["used"] = Quantities(state.Nodes, tree.UsageOf(node)),
+                ["used"] = Quantities(state.Nodes, used[node]),
                 ["waiting"] = Quantities(state.Nodes, waiting.GetValueOrDefault(node, [])),
                 ["share"] = QueueShares.Percent(tree.DominantShareOf(tree.UsageOf(node))),
                 ["entitlement"] = QueueShares.Percent(tree.DominantShareOf(entitled.GetValueOrDefault(node, []))),
@@ -74,7 +83,7 @@ internal static class QueueStatuses
         var byName = new SortedDictionary<string, JsonNode?>(StringComparer.Ordinal);
         foreach (var (resource, amount) in amounts)
         {
-            if (amount == 0 || nodes.IsHostPort(resource)) continue;
+            if (amount <= 0 || nodes.IsHostPort(resource)) continue;
             var name = nodes.ResourceName(resource);
             byName.Add(name, PodDemand.QuantityOf(name, amount).ToString());
         }

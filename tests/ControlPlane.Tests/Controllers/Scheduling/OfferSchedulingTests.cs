@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
@@ -49,6 +50,22 @@ public sealed class OfferSchedulingTests : IAsyncDisposable
         Assert.Equal(3, offer.AmountOf("cpu").Value);
         await _cluster.RespondAsync(offer, TaskOf(cpu: 2));
         Assert.Equal(1, (await _cluster.OfferAsync("f")).AmountOf("cpu").Value);
+    }
+
+    [Fact]
+    public async Task An_offer_counts_toward_the_share_of_a_queue_but_not_as_running_pods()
+    {
+        _cluster.AddNode("n", 4);
+        _cluster.AddQueue("team");
+        _cluster.AddPod("p", 1, "team");
+        _cluster.AddFramework("f", Greedy, "team");
+        _cluster.Start();
+        _cluster.IsClockRunning = true;
+        var status = await _cluster.Api.Until(
+            () => _cluster.Api.All(Queue.Resource).Select(queue => queue.ToDocument()["status"])
+                .FirstOrDefault(one => $"{one?["share"]}" == "100%"),
+            "the queue has the whole node");
+        Assert.Equal("""{"cpu":"1","pods":"1"}""", status["used"]!.ToJsonString());
     }
 
     [Fact]
