@@ -38,6 +38,28 @@ public sealed class ProtobufTranscoderTests
         Assert.Equal(json, ProtobufTranscoder.Decode(Convert.FromHexString(hex)).ToJsonString());
     }
 
+    // Both forms are responses of kube-apiserver 1.34 for the same object.
+    [Fact]
+    public void An_APIService_decodes_as_on_Kubernetes()
+    {
+        var decoded = ProtobufTranscoder.Decode(Convert.FromHexString(
+            "6b3873000a270a19617069726567697374726174696f6e2e6b38732e696f2f7631120a4150495365727669636512b4010a45"
+            + "0a0676312e612e6212001a0022002a2432343036646139302d396236642d343065662d383430652d66666462383962306534"
+            + "303632033234363800420808b1c3c2d906100012190a080a016e12017318091203612e621a0276312001380740081a500a4e"
+            + "0a09417661696c61626c65120546616c73651a0808b1c3c2d9061000220f536572766963654e6f74466f756e642a1f736572"
+            + "766963652f7320696e20226e22206973206e6f742070726573656e741a002200"));
+        var expected = JsonNode.Parse("""
+            {"kind":"APIService","apiVersion":"apiregistration.k8s.io/v1",
+             "metadata":{"name":"v1.a.b","uid":"2406da90-9b6d-40ef-840e-ffdb89b0e406","resourceVersion":"246",
+              "creationTimestamp":"2026-12-27T05:27:13Z"},
+             "spec":{"service":{"namespace":"n","name":"s","port":9},"group":"a.b","version":"v1",
+              "insecureSkipTLSVerify":true,"groupPriorityMinimum":7,"versionPriority":8},
+             "status":{"conditions":[{"type":"Available","status":"False","lastTransitionTime":"2026-12-27T05:27:13Z",
+              "reason":"ServiceNotFound","message":"service/s in \"n\" is not present"}]}}
+            """);
+        Assert.True(JsonNode.DeepEquals(expected, decoded), decoded.ToJsonString());
+    }
+
     [Fact]
     public void Zeros_of_fields_that_are_always_sent_mean_absent_and_others_are_values()
     {
