@@ -18,7 +18,7 @@ namespace ControlPlane.Api.Views;
 /// </remarks>
 public static class KindJson
 {
-    private static readonly SharedPartConverter<ImmutableDictionary<string, string>> SharedMaps = new();
+    private static readonly SortedMapConverter SharedMaps = new();
     private static readonly SharedPartConverter<ImmutableArray<OwnerReference>?> SharedOwners = new();
 
     // The options shared by the source-generated contexts of all kinds.
