@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.ApiServer.Authentication;
 
@@ -36,6 +37,9 @@ internal static class BuiltInGrants
     private static readonly ImmutableArray<PolicyRule> AgentsInLeaseNamespace =
         [Rule("get create update patch delete", "coordination.k8s.io", "leases"), .. Agents];
 
+    private static readonly ImmutableArray<PolicyRule> AgentsInSystemNamespace =
+        [.. Agents, Rule("list watch", "", "configmaps") with { ResourceNames = [ClusterFeature.Key.Name] }];
+
     /// <summary>The permissions of <c>system:masters</c>.</summary>
     public static ImmutableArray<PolicyRule> All { get; } =
         [Rule("*", "*", "*"), new() { Verbs = ["*"], NonResourceURLs = ["*"] }];
@@ -43,8 +47,13 @@ internal static class BuiltInGrants
     /// <summary>Returns the rules for a caller who is not an administrator.</summary>
     public static ImmutableArray<PolicyRule> For(Caller caller, string? @namespace)
     {
-        if (caller.IsIn(Caller.Nodes)) return @namespace == "kube-node-lease" ? AgentsInLeaseNamespace : Agents;
-        return caller.IsIn(Caller.Joining) ? Joining : Everyone;
+        if (!caller.IsIn(Caller.Nodes)) return caller.IsIn(Caller.Joining) ? Joining : Everyone;
+        return @namespace switch
+        {
+            "kube-node-lease" => AgentsInLeaseNamespace,
+            "kube-system" => AgentsInSystemNamespace,
+            _ => Agents,
+        };
     }
 
     private static PolicyRule Rule(string verbs, string group, string resources) =>

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
@@ -51,7 +52,8 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
                 break;
             case "configmaps"
                 when key is { Namespace: ClusterRanges.ConfigMapNamespace, Name: ClusterRanges.ConfigMapName }:
-                // Every agent needs the cluster's address ranges.
+            case "configmaps" when key.Namespace == ClusterFeature.Key.Namespace && key.Name == ClusterFeature.Key.Name:
+                // Every agent needs the cluster's address ranges and feature switches.
                 break;
             case "secrets" or "configmaps" or "persistentvolumeclaims":
                 if (pod.Length == 0)

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PriorityClasses;
@@ -15,6 +16,7 @@ using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Writes;
 using ControlPlane.Replica;
+using ControlPlane.Store.States;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;
@@ -49,6 +51,7 @@ internal sealed partial class Bootstrap(
                         new(Namespace.Resource, null, name), () => NamespaceDocument(name), cancellationToken);
                 }
 
+                await SeedFeaturesAsync(cancellationToken);
                 await EnsurePriorityAsync("system-node-critical", 2_000_001_000, cancellationToken);
                 await EnsurePriorityAsync("system-cluster-critical", 2_000_000_000, cancellationToken);
                 await EnsureAsync(
@@ -83,6 +86,25 @@ internal sealed partial class Bootstrap(
             // Another server created it first.
             return;
         }
+    }
+
+    // A cluster is new until it has an object that a later step creates, so a crash cannot skip this step.
+    private async Task SeedFeaturesAsync(CancellationToken cancellationToken)
+    {
+        static bool IsNew(StoreView view) => view.Find(PriorityClass.Resource, null, "system-node-critical") is null
+            && view.Find(Service.Resource, "default", "kubernetes") is null;
+
+        // A joining server's local state may be behind, so confirm with a linearizable read.
+        var store = pipeline.Context.Store;
+        if (!IsNew(store.Latest) || !IsNew(await store.ReadAsync(cancellationToken))) return;
+        await EnsureAsync(ClusterFeature.Key, () => new()
+        {
+            ["apiVersion"] = "v1",
+            ["kind"] = "ConfigMap",
+            ["metadata"] = new JsonObject { ["name"] = ClusterFeature.Key.Name },
+            ["data"] = new JsonObject(
+                ClusterFeature.All.Select(feature => KeyValuePair.Create(feature.Name, (JsonNode?)"true"))),
+        }, cancellationToken);
     }
 
     // Must run before the `kubernetes` Service is created, because that Service marks the cluster as existing.

@@ -1,0 +1,32 @@
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Api.Kinds.ConfigMaps;
+
+/// <summary>
+/// A cluster-wide switch for behavior that an upgrade must not turn on by itself. A new cluster starts with all
+/// features enabled, and an upgraded cluster opts in.
+/// </summary>
+/// <param name="Name">The feature's key in the ConfigMap <see cref="Key"/>.</param>
+public sealed record ClusterFeature(string Name, string Description)
+{
+    /// <summary>The ConfigMap that holds the switches. An upgraded cluster may lack it.</summary>
+    public static ResourceKey Key { get; } = new(ConfigMap.Resource, "kube-system", "controlplane-features");
+
+    public static ClusterFeature Ingress { get; } = new("ingress", "Serve Ingresses with the built-in proxy");
+
+    public static ClusterFeature LoadBalancer { get; } =
+        new("load-balancer", "Expose LoadBalancer Services on the nodes' addresses");
+
+    public static ClusterFeature NetworkPolicy { get; } = new("network-policy", "Enforce NetworkPolicies");
+
+    public static ClusterFeature FastRecovery { get; } =
+        new("fast-recovery", "Replace the stateless pods of a failed node within 60 seconds");
+
+    public static ClusterFeature SecretsEncryption { get; } = new("secrets-encryption", "Encrypt Secrets at rest");
+
+    public static IReadOnlyList<ClusterFeature> All { get; } =
+        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, SecretsEncryption];
+
+    /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
+    public bool IsEnabledIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";
+}
