@@ -19,9 +19,6 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
 {
     private const string ScheduledAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 
-    // An overnight outage can miss hundreds of runs. Limit the catch-up so that it does not swamp a recovering cluster.
-    private const int ConcurrentCatchUpRunsMax = 10;
-
     public static Interest Interest => Interest.For<CronJob>().Owns<Job>();
 
     public Plan Reconcile(CronJob resource, World world)
@@ -74,7 +71,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
     private static string? Annotation(CronJob cronJob, string name) =>
         cronJob.Metadata.Annotations?.GetValueOrDefault(name);
 
-    // Returns the slot that was started, or null.
+    // Returns the new lastScheduleTime, or null.
     private static DateTimeOffset? Start(
         Plan plan, CronJob cronJob, CronClock clock, List<Job> active, World world, bool isReported)
     {
@@ -84,10 +81,11 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         }
 
         if (clock.Next(world.Now) is { } next) plan.RequeueAfter(next - world.Now);
-        _ = Enum.TryParse(Annotation(cronJob, CronClock.MissedRunsAnnotation), out MissedRuns missed);
-        // With Replace, each run would immediately delete the previous one, so start only the latest.
-        if (missed == MissedRuns.All && cronJob.Spec.ConcurrencyPolicy == "Replace") missed = MissedRuns.Latest;
-        var slots = DueSlots.Find(cronJob, clock, missed, world.Now);
+        var missed = DueSlots.PolicyOf(cronJob.Metadata, cronJob.Spec.ConcurrencyPolicy);
+        var last = cronJob.Status.LastScheduleTime;
+        if (ClockCorrection.For(plan, cronJob, last, missed, world) is { } corrected) return corrected;
+        var slots = DueSlots.Find(
+            last ?? cronJob.Metadata.CreationTimestamp, cronJob.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = NameOf(cronJob, slot);
         if (world.Get<Job>(cronJob.Metadata.Namespace, name) is { } existing)
@@ -118,7 +116,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
             return null;
         }
 
-        if (active.Count >= ConcurrentCatchUpRunsMax && clock.Next(slot) <= world.Now) return null;
+        if (active.Count >= DueSlots.ConcurrentCatchUpRunsMax && clock.Next(slot) <= world.Now) return null;
         if (!world.MayCreate) return null;
         if (cronJob.Spec.ConcurrencyPolicy == "Replace") Replace(plan, cronJob, active);
         plan.CreateFor(

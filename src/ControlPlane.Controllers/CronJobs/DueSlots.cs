@@ -1,9 +1,10 @@
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.CronJobs;
 
-/// <summary>The scheduled times of a CronJob that have passed since the last one that was started.</summary>
+/// <summary>The scheduled times that have passed since the last one that was started.</summary>
 /// <param name="Slot">The slot to start, or null if none is due.</param>
 /// <param name="IsTooLate">Whether the slot is past the starting deadline.</param>
 /// <param name="HasManyMissed">
@@ -11,17 +12,27 @@ namespace ControlPlane.Controllers.CronJobs;
 /// </param>
 internal readonly record struct DueSlots(DateTimeOffset? Slot, bool IsTooLate, bool HasManyMissed)
 {
+    // An overnight outage can miss hundreds of runs. Limit the catch-up so that it does not swamp a recovering cluster.
+    public const int ConcurrentCatchUpRunsMax = 10;
+
     private const int MissedMax = 100;
 
     // A new leader takes over within seconds, so a slot older than this counts as missed.
     private static readonly TimeSpan MissedAfter = TimeSpan.FromMinutes(1);
 
-    public static DueSlots Find(CronJob cronJob, CronClock clock, MissedRuns missed, DateTimeOffset now)
+    public static MissedRuns PolicyOf(ObjectMeta metadata, string? concurrencyPolicy)
     {
-        var since = cronJob.Status.LastScheduleTime ?? cronJob.Metadata.CreationTimestamp;
-        var deadline = cronJob.Spec.StartingDeadlineSeconds is { } seconds
-            ? Saturating.Seconds(seconds)
-            : (TimeSpan?)null;
+        var name = metadata.Annotations?.GetValueOrDefault(CronClock.MissedRunsAnnotation);
+        _ = Enum.TryParse(name, out MissedRuns missed);
+        // With Replace, each run would immediately delete the previous one, so start only the latest.
+        return missed == MissedRuns.All && concurrencyPolicy == "Replace" ? MissedRuns.Latest : missed;
+    }
+
+    /// <param name="since">Only slots strictly after this time are due.</param>
+    public static DueSlots Find(
+        DateTimeOffset since, long? deadlineSeconds, CronClock clock, MissedRuns missed, DateTimeOffset now)
+    {
+        var deadline = deadlineSeconds is { } seconds ? Saturating.Seconds(seconds) : (TimeSpan?)null;
         if (missed == MissedRuns.Skip && !(deadline < MissedAfter)) deadline = MissedAfter;
         var countedFrom = deadline is { } window && now - since > window ? now - window : since;
         if (missed == MissedRuns.All && clock.Next(countedFrom) is { } oldest && oldest <= now)
