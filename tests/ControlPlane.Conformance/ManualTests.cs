@@ -20,6 +20,9 @@ public sealed partial class ManualTests
     [SlowFact(budgetSeconds: 300)]
     public Task The_shared_pool_prints_what_the_page_shows() => RunAsync("docs/guides/frameworks.md", Kubectl.Newest);
 
+    [SlowFact(budgetSeconds: 180)]
+    public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
+
     // The first command starts a server, and at most one other ends with an ampersand.
     private static async Task RunAsync(string page, string version)
     {

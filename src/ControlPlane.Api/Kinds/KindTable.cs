@@ -41,6 +41,7 @@ using ControlPlane.Api.Kinds.ServiceCidrs;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Kinds.Workloads;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
@@ -109,6 +110,8 @@ public static class KindTable
         new("controlplane.dev/v1/frameworks", typeof(Framework), new FrameworkRules(), "status"),
         new("controlplane.dev/v1/offers", typeof(Offer), new OfferRules(), OfferResponse.Subresource),
         new("controlplane.dev/v1/queues", typeof(Queue), new QueueRules(), "status"),
+        new("controlplane.dev/v1/workflowruns", typeof(WorkflowRun), new WorkflowRunRules(), "status"),
+        new("controlplane.dev/v1/workflows", typeof(Workflow), new WorkflowRules(), "status"),
         new("coordination.k8s.io/v1/leases", typeof(Lease), new LeaseRules()),
         new("discovery.k8s.io/v1/endpointslices", typeof(EndpointSlice), new EndpointSliceRules()),
         new("events.k8s.io/v1/events", null, new EventRules()),

@@ -21,6 +21,7 @@ public sealed class CronSchedule
     private readonly CronField _months;
     private readonly CronField _daysOfWeek;
     private readonly TimeSpan? _every;
+    private readonly RepeatingInterval? _repeating;
 
     private CronSchedule(
         CronField minutes, CronField hours, CronField daysOfMonth, CronField months, CronField daysOfWeek)
@@ -29,6 +30,8 @@ public sealed class CronSchedule
     }
 
     private CronSchedule(TimeSpan every) => _every = every;
+
+    private CronSchedule(RepeatingInterval repeating) => _repeating = repeating;
 
     /// <summary>The interval of an <c>@every</c> schedule, or null for a calendar schedule.</summary>
     public TimeSpan? Interval => _every;
@@ -59,6 +62,10 @@ public sealed class CronSchedule
             CronField.Parse(fields[4], CronField.DaysOfWeek));
     }
 
+    /// <summary>Like <see cref="Parse"/>, but also accepts a <see cref="RepeatingInterval"/>.</summary>
+    internal static CronSchedule ParseWithIntervals(string text, DateTimeOffset defaultStart) =>
+        text.StartsWith('R') ? new(new RepeatingInterval(text, defaultStart)) : Parse(text);
+
     public static bool TryParse(
         string text, [NotNullWhen(true)] out CronSchedule? schedule, [NotNullWhen(false)] out string? error)
     {
@@ -83,6 +90,7 @@ public sealed class CronSchedule
     /// </param>
     public DateTimeOffset? Next(DateTimeOffset after, TimeZoneInfo zone)
     {
+        if (_repeating is not null) return _repeating.Next(after, zone);
         var start = after.UtcDateTime;
         if (_every is { } every)
         {
@@ -119,7 +127,7 @@ public sealed class CronSchedule
     /// </summary>
     public DateTimeOffset? NextOnce(DateTimeOffset after, TimeZoneInfo zone)
     {
-        if (_every is not null) return Next(after, zone);
+        if (_every is not null || _repeating is not null) return Next(after, zone);
         // Iterate over wall-clock times and map each to the zone. After clocks go back, the first few are in the past.
         DateTimeOffset? wall = new DateTimeOffset(Local(after.UtcDateTime, zone), TimeSpan.Zero);
         while ((wall = Next(wall.Value, TimeZoneInfo.Utc)) is { } next)
@@ -164,7 +172,7 @@ public sealed class CronSchedule
 
     // Returns the first instant whose local time is at or after the given one: the first occurrence of a repeated time,
     // or the transition for a skipped time.
-    private static DateTime FirstInstant(DateTime local, TimeZoneInfo zone)
+    internal static DateTime FirstInstant(DateTime local, TimeZoneInfo zone)
     {
         var wall = DateTime.SpecifyKind(local, DateTimeKind.Utc);
         // UTC offsets are less than a day, so these are the offsets before and after any nearby transition.

@@ -19,19 +19,14 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
 
     private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
-    private static readonly string[][] TemplatePaths =
-        [["spec", "template"], ["spec", "jobTemplate", "spec", "template"], ["template"]];
 
     /// <summary>Adds the warnings for a document that is being written.</summary>
     public void Add(JsonObject document, ResourceDescriptor resource)
     {
-        if (resource.Group is not ("" or "apps" or "batch")) return;
+        foreach (var (path, pod) in WorkloadTemplates.Of(document, resource)) CheckPod(pod, path);
+        if (resource.Group != "") return;
         if (resource.Plural == "services") CheckService(document);
         else if (resource.Plural == "pods") CheckPod(document, null);
-        else if (Array.Find(TemplatePaths, path => document.Object(path) is not null) is { } found)
-        {
-            CheckPod(document.Object(found)!, string.Join('.', found));
-        }
     }
 
     private void CheckService(JsonObject service)

@@ -35,6 +35,7 @@ internal static class CommandTree
         root.Add(DeleteCommand.Create(terminal));
         root.Add(LogsCommand.Create(terminal));
         root.Add(WatchCommand.Create(terminal));
+        root.Add(WorkflowCommand.Create(terminal));
         root.Add(DashboardCommand.Create(terminal));
         root.Add(TokenCommand.Create(terminal));
         root.Add(UserCommand.Create(terminal));

@@ -34,12 +34,18 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         }
         var spec = document.Object("spec") ?? [];
         CheckSchedule(spec, errors);
-        CheckTimeZone(spec, errors);
-        Checks.NotNegative(spec, "startingDeadlineSeconds", "spec", errors);
+        CheckScheduleOptions(document, errors);
         if (!spec.TryGetText(out _, "concurrencyPolicy")) errors.Required("spec.concurrencyPolicy");
         Checks.NotNegative(spec, "successfulJobsHistoryLimit", "spec", errors);
         Checks.NotNegative(spec, "failedJobsHistoryLimit", "spec", errors);
         CheckTemplate(spec, errors);
+    }
+
+    /// <summary>Validates the fields and annotations that Workflows share with CronJobs.</summary>
+    internal static void CheckScheduleOptions(JsonObject document, FieldErrors errors)
+    {
+        CheckTimeZone(document.Object("spec") ?? [], errors);
+        Checks.NotNegative(document["spec"], "startingDeadlineSeconds", "spec", errors);
         CheckAnnotation(document, CronClock.ClockChangesAnnotation, errors, CronClock.Once);
         CheckAnnotation(document, CronClock.MissedRunsAnnotation, errors, [.. Enum.GetNames<MissedRuns>()]);
     }
@@ -128,16 +134,6 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
             return;
         }
 
-        JobSpecValidation.Validate(job, "spec.jobTemplate.spec", errors);
-        // Each Job needs a unique selector.
-        if (job.Flag("manualSelector") == true)
-        {
-            errors.NotSupported("spec.jobTemplate.spec.manualSelector", "true", "nil", "false");
-        }
-        if (job.Has("selector"))
-        {
-            errors.Invalid(
-                "spec.jobTemplate.spec.selector", Fields.Show(job["selector"]), "`selector` will be auto-generated");
-        }
+        JobSpecValidation.ValidateTemplate(job, "spec.jobTemplate.spec", errors);
     }
 }

@@ -6,7 +6,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Jobs;
 
-/// <summary>Validates a Job spec, in Jobs and in CronJob templates.</summary>
+/// <summary>Validates a Job spec, in Jobs, CronJob templates and workflow steps.</summary>
 internal static class JobSpecValidation
 {
     private const int PolicyRulesMax = 20;
@@ -30,6 +30,17 @@ internal static class JobSpecValidation
         CheckTemplate(spec, path, errors);
         CheckFailurePolicy(spec, path, errors);
         CheckSuccessPolicy(spec, path, errors);
+    }
+
+    /// <summary>Validates a spec from which many Jobs are created, each of which needs a unique selector.</summary>
+    public static void ValidateTemplate(JsonObject spec, string path, FieldErrors errors)
+    {
+        Validate(spec, path, errors);
+        if (spec.Flag("manualSelector") == true) errors.NotSupported($"{path}.manualSelector", "true", "nil", "false");
+        if (spec.Has("selector"))
+        {
+            errors.Invalid($"{path}.selector", Fields.Show(spec["selector"]), "`selector` will be auto-generated");
+        }
     }
 
     private static void CheckIndexes(JsonObject spec, string path, FieldErrors errors)

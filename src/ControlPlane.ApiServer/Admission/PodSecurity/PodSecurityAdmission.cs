@@ -15,7 +15,7 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
 {
     public override bool Handles(in AdmissionTarget target) => target.Resource == Pod.Resource
         ? target.Operation is AdmissionOperation.Create or AdmissionOperation.Update && target.Subresource != "eviction"
-        : target.WritesObject && TemplatePathOf(target) is not null;
+        : target.WritesObject && WorkloadTemplates.ExistIn(target.Resource);
 
     // A status patch without its spec still passes Mutate, and the other fast paths cannot change annotations.
     public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
@@ -45,14 +45,24 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
         var (enforce, warn) = SecurityPolicy.Of(request.NamespaceRecord);
         if (enforce.IsPrivileged && warn.IsPrivileged) return;
         var pod = request.Object!;
-        if (request.Resource != Pod.Resource) pod = pod.Object(TemplatePathOf(request.Target)!) ?? [];
+        if (request.Resource != Pod.Resource)
+        {
+            foreach (var template in WorkloadTemplates.Of(pod, request.Resource)) Warn(request, template.Pod, warn);
+            return;
+        }
+
         // A pod that predates the level can still be relabeled and lose its finalizers, but cannot run new code.
-        else if (request.OldObject is { } old && ImagesOf(old).SequenceEqual(ImagesOf(pod))) return;
-        else if (PodSecurityChecks.Evaluate(pod, enforce) is { Count: > 0 } violations)
+        if (request.OldObject is { } old && ImagesOf(old).SequenceEqual(ImagesOf(pod))) return;
+        if (PodSecurityChecks.Evaluate(pod, enforce) is { Count: > 0 } violations)
         {
             throw Violates(request, enforce, violations);
         }
 
+        Warn(request, pod, warn);
+    }
+
+    private static void Warn(AdmissionRequest request, JsonObject pod, SecurityPolicy warn)
+    {
         if (PodSecurityChecks.Evaluate(pod, warn) is { Count: > 0 } findings)
         {
             request.Warnings.Add($"would violate PodSecurity \"{warn}\": {string.Join(", ", findings)}");
@@ -64,15 +74,6 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
     private static IEnumerable<string> ImagesOf(JsonObject pod) =>
         ((string[])["initContainers", "containers", "ephemeralContainers"])
             .SelectMany(list => pod.Items("spec", list)).Select(container => container.Text("image"));
-
-    private static string[]? TemplatePathOf(in AdmissionTarget target) => target.Resource.QualifiedName switch
-    {
-        "podtemplates" => ["template"],
-        "cronjobs.batch" => ["spec", "jobTemplate", "spec", "template"],
-        "replicationcontrollers" or "replicasets.apps" or "deployments.apps" or "statefulsets.apps"
-            or "daemonsets.apps" or "jobs.batch" => ["spec", "template"],
-        _ => null,
-    };
 
     private static ApiException Violates(
         AdmissionRequest request, SecurityPolicy policy, List<SecurityViolation> violations) => ApiErrors.Forbidden(

@@ -1,0 +1,54 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Tables;
+
+namespace ControlPlane.Api.Kinds.Workflows;
+
+// The name must fit in a label value.
+internal sealed class WorkflowRunRules() : StepRules(nameLengthMax: 63)
+{
+    public override void Default(JsonObject document)
+    {
+        base.Default(document);
+        document.ObjectOrNew("spec").Default("attempt", 1);
+    }
+
+    public override void ValidateCreate(JsonObject document, FieldErrors errors) =>
+        ObjectCheck.Of(document, errors).ChildOrEmpty("spec").Positive("attempt");
+
+    public override void ValidateUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    {
+        var spec = ObjectCheck.Of(updated, errors).ChildOrEmpty("spec");
+        spec.Immutable(existing["spec"], "scheduledTime");
+        if (!JsonNode.DeepEquals(spec.Value["steps"], existing.At("spec", "steps")))
+        {
+            spec.Forbidden("steps", "field is immutable; change the Workflow and start a new run");
+        }
+
+        if (spec.Number("attempt") != existing.Number("spec", "attempt")
+            && (existing.Text("status", "phase") != "Failed"
+                || spec.Number("attempt") != existing.Number("status", "attempt") + 1))
+        {
+            spec.Invalid("attempt", "can only be incremented by 1, once the run has failed");
+        }
+    }
+
+    public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
+    {
+        var succeeded = document.Items("status", "steps").Count(step => step.Text("phase") == "Succeeded");
+        return
+        [
+            Cell.Name(document),
+            document.TextOrNull("status", "phase") ?? "Pending",
+            $"{succeeded}/{document.Count("spec", "steps")}",
+            Cell.Age(document, document.TryGetTime(out var end, "status", "completionTime") ? end : now),
+            Cell.Age(document, now),
+            document.Text("status", "message"),
+        ];
+    }
+}

@@ -1,0 +1,58 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Workflows;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Controllers.Workflows;
+
+/// <summary>Names and builds the Job of a step.</summary>
+internal static class StepJobs
+{
+    /// <summary>Keeps a Job until its run has recorded the result.</summary>
+    public const string Finalizer = "controlplane.dev/step-tracking";
+
+    // The host names of an indexed Job's pods add the index, and must fit in 63 characters.
+    private const int NameLengthMax = 56;
+    private const int HashLength = 10;
+
+    /// <summary>Returns RUN-STEP-ATTEMPT. A hash replaces the end of a name that is too long.</summary>
+    public static string NameOf(WorkflowRun run, WorkflowStep step)
+    {
+        var name = $"{run.Metadata.Name}-{step.Name}-{run.Spec.Attempt}";
+        return name.Length <= NameLengthMax ? name : name[..(NameLengthMax - HashLength)]
+            + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)))[..HashLength];
+    }
+
+    public static JsonObject Build(WorkflowRun run, WorkflowStep step, string name)
+    {
+        var job = JobTemplate.Empty.ToJobDocument(run.Metadata.Namespace!, name, OwnerReference.To(run));
+        job.Metadata().SetTexts("finalizers", [Finalizer]);
+        job["spec"] = step.Job is JsonElement spec ? JsonObject.Create(spec) : null;
+        var pod = job.ObjectOrNew("spec").ObjectOrNew("template");
+        var labels = pod.Metadata().ObjectOrNew("labels");
+        (labels[WorkflowRun.Label], labels[WorkflowRun.StepLabel]) = (run.Metadata.Name, step.Name);
+        (string Name, string Value)[] variables =
+        [
+            ("WORKFLOW_SCHEDULED_TIME", Timestamps.Format(run.Spec.ScheduledTime ?? run.Metadata.CreationTimestamp)),
+            ("WORKFLOW_ATTEMPT", $"{run.Spec.Attempt}"),
+            ("WORKFLOW_STEP", step.Name),
+            ("WORKFLOW_RUN", run.Metadata.Name),
+        ];
+        foreach (var container in pod.Items("spec", "initContainers").Concat(pod.Items("spec", "containers")))
+        {
+            var own = container.Items("env").Select(variable => variable.Text("name")).ToList();
+            foreach (var variable in variables.Where(variable => !own.Contains(variable.Name)))
+            {
+                // Insert it first, so that the container's own variables can refer to it.
+                (container["env"] ??= new JsonArray()).AsArray()
+                    .Insert(0, new JsonObject { ["name"] = variable.Name, ["value"] = variable.Value });
+            }
+        }
+
+        return job;
+    }
+}

@@ -1,0 +1,82 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Workflows;
+using ControlPlane.Api.Schedules;
+using ControlPlane.Controllers.CronJobs;
+
+namespace ControlPlane.Controllers.Workflows;
+
+/// <summary>Creates a run for each scheduled time (slot) of a Workflow, and deletes old runs.</summary>
+public sealed class WorkflowReconciler : IReconciler<Workflow>
+{
+    public static Interest Interest => Interest.For<Workflow>().Owns<WorkflowRun>();
+
+    public Plan Reconcile(Workflow resource, World world)
+    {
+        var plan = new Plan();
+        if (resource.Metadata.IsBeingDeleted) return plan;
+        var runs = world.OwnedBy<WorkflowRun>(resource).Where(run => !run.Metadata.IsBeingDeleted)
+            .OrderByDescending(run => run.Status.CompletionTime)
+            .ThenByDescending(run => run.Metadata.Name, StringComparer.Ordinal).ToList();
+        var active = runs.FindAll(run => !run.IsFinished);
+        var finished = runs.Where(run => run.IsFinished).ToLookup(run => run.Status.Phase);
+        if (!TimeZones.TryFind(resource.Spec.TimeZone, out _))
+        {
+            plan.Event(resource, "Warning", "UnknownTimeZone",
+                $"The leader does not know the time zone {resource.Spec.TimeZone}; install tzdata on every server");
+        }
+
+        var started = resource.CreateClock() is { } clock ? Start(plan, resource, clock, active, world) : null;
+        plan.SetStatus(resource, resource with
+        {
+            Status = new()
+            {
+                Active = active.Count,
+                LastScheduleTime = started ?? resource.Status.LastScheduleTime,
+                LastSuccessfulTime = finished["Succeeded"].Select(run => run.Status.CompletionTime)
+                    .Append(resource.Status.LastSuccessfulTime).Max(),
+            },
+        });
+
+        // Until the status is written, a run is the only record that its slot was started.
+        foreach (var run in finished["Succeeded"].Skip(resource.Spec.SuccessfulRunsHistoryLimit ?? int.MaxValue)
+            .Concat(finished["Failed"].Skip(resource.Spec.FailedRunsHistoryLimit ?? int.MaxValue)))
+        {
+            plan.Delete(run, DeletePropagation.Background);
+        }
+
+        return plan;
+    }
+
+    // Returns the new lastScheduleTime, or null.
+    private static DateTimeOffset? Start(
+        Plan plan, Workflow workflow, CronClock clock, List<WorkflowRun> active, World world)
+    {
+        if (clock.Next(world.Now) is { } next) plan.RequeueAfter(next - world.Now);
+        var (policy, last) = (workflow.Spec.ConcurrencyPolicy, workflow.Status.LastScheduleTime);
+        var missed = DueSlots.PolicyOf(workflow.Metadata, policy);
+        if (ClockCorrection.For(plan, workflow, last, missed, world) is { } corrected) return corrected;
+
+        // An interval without a start has its first slot exactly at the creation time.
+        var since = last ?? workflow.Metadata.CreationTimestamp.AddSeconds(-1);
+        var slots = DueSlots.Find(since, workflow.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
+        if (slots.Slot is not { } slot) return null;
+        var name = $"{workflow.Metadata.Name}-{slot.ToUnixTimeSeconds()}";
+        var existing = world.Get<WorkflowRun>(workflow.Metadata.Namespace, name);
+        if (existing?.Metadata.ControllerRef?.Uid == workflow.Metadata.Uid) return slot;
+        if (slots.IsTooLate)
+        {
+            plan.Event(workflow, "Warning", "MissSchedule", $"Missed the deadline to start at {clock.Show(slot)}");
+            return null;
+        }
+
+        if (active.Count > 0 && policy == "Forbid") return null;
+        if (active.Count >= DueSlots.ConcurrentCatchUpRunsMax && clock.Next(slot) <= world.Now) return null;
+        if (!world.MayCreate) return null;
+        if (policy == "Replace") active.ForEach(run => plan.Delete(run, DeletePropagation.Background));
+        plan.CreateFor(workflow, WorkflowRun.Resource, workflow.ToRunDocument(name, slot),
+            Plan.EventOnCreate(workflow, "Normal", "SuccessfulCreate", $"Created run {name}"));
+        return slot;
+    }
+}
