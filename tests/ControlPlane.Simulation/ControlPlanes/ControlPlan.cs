@@ -25,6 +25,9 @@ internal sealed record ControlPlan
 
     public required bool HasFramework { get; init; }
 
+    /// <summary>Whether Workflows run, and the leader also crashes right after their writes.</summary>
+    public bool HasWorkflows { get; init; }
+
     public static ControlPlan Generate(SeededRandom random) => new()
     {
         NodeCount = (int)random.Between(1, 4),
@@ -45,6 +48,7 @@ internal sealed record ControlPlan
             LagMillisecondsMax > 0 ? $"caches late by up to {LagMillisecondsMax} ms" : null,
             FaultInterval > TimeSpan.Zero ? $"a fault every {FaultInterval.TotalSeconds:F0} s" : null,
             HasClockJumps ? "clock jumps" : null,
+            HasWorkflows ? "crashes between workflow steps" : null,
         ];
         return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {FaultDuration.TotalSeconds:F0} s of faults; "
             + string.Join(", ", faults.Where(fault => fault is not null));

@@ -54,6 +54,7 @@ internal sealed class ControlWorld
     private Task _worked = Task.CompletedTask;
     private Task _framework = Task.CompletedTask;
     private Task _faults = Task.CompletedTask;
+    private Task _crash = Task.CompletedTask;
     private TimeSpan _nextPoll;
     private TimeSpan? _idleSince;
     private string? _missing;
@@ -67,7 +68,7 @@ internal sealed class ControlWorld
     {
         _keepsLog = keepsLog;
         _random = new SeededRandom(seed);
-        Plan = ControlPlan.Generate(_random);
+        Plan = ControlPlan.Generate(_random) with { HasWorkflows = seed % 3 == 2 };
         _pipeline = new ApiPipeline(
             _store, KindTable.Served, _time, new SeededIds(_random), _nodeLoss, NullLogger.Instance);
         _api = new InProcessClient(_pipeline);
@@ -100,16 +101,32 @@ internal sealed class ControlWorld
         }
 
         if (_bug is not null) throw _bug;
+        var progressCount = _ledger.Workflows.ProgressCount;
         _ledger.Read(_store.Latest);
-        foreach (var task in (Task[])[_prepared, _worked, _framework, _faults, _pipeline.Feeds.Completion])
+        foreach (var task in (Task[])[_prepared, _worked, _framework, _faults, _crash, _pipeline.Feeds.Completion])
         {
             if (task.IsFaulted) throw task.Exception.GetBaseException();
         }
 
         foreach (var written in _ledger.Written.Skip(_loggedCount).Where(IsWork)) Log(written);
         _loggedCount = _ledger.Written.Count;
+        if (_ledger.Workflows.ProgressCount > progressCount && TryCrashBetweenSteps()) return true;
         if (_time.Elapsed >= _nextPoll && !Poll()) return false;
         _time.Advance(_nextPoll);
+        return true;
+    }
+
+    // No time has passed since the write, so the leader has not even received its response.
+    private bool TryCrashBetweenSteps()
+    {
+        if (_faults.IsCompleted || _ledger.HasTwoLeaders || _leader!.Line.IsDead) return false;
+        if (!_random.NextBool(0.2)) return false;
+        _crash = Task.Run(() =>
+        {
+            Log("the leader crashes between two steps");
+            _leader.Crash();
+            Lead();
+        });
         return true;
     }
 
@@ -124,7 +141,8 @@ internal sealed class ControlWorld
             Lead();
             Task EvictAsync(ResourceKey pod) =>
                 _pipeline.EvictAsync(pod, new(Caller.Server, null, null, null, null, DryRun: false, []), default);
-            _worked = new Tenant(_api, EvictAsync, _time, _random, Log).WorkAsync(Plan.FaultDuration);
+            _worked = new Tenant(_api, EvictAsync, _time, _random, Log)
+                .WorkAsync(Plan.FaultDuration, Plan.HasWorkflows);
             _faults = InjectFaultsAsync();
             if (!Plan.HasFramework) return;
             var batch = """{"metadata":{"name":"batch","labels":{"controlplane.dev/queue":"batch"}}}"""u8.ToArray();

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
@@ -22,8 +23,10 @@ internal static class ConvergenceCheck
         var sets = All<ReplicaSet>(view);
         var deployments = All<Deployment>(view);
         var nodes = All<Node>(view);
+        var runs = All<WorkflowRun>(view);
         var owners = jobs.Select(job => job.Metadata.Uid).Concat(sets.Select(set => set.Metadata.Uid))
             .Concat(deployments.Select(deployment => deployment.Metadata.Uid))
+            .Concat(runs.Select(run => run.Metadata.Uid))
             .Concat(All<CronJob>(view).Select(cronJob => cronJob.Metadata.Uid)).ToHashSet();
         var owned = pods.Select(pod => pod.Metadata).Concat(jobs.Select(job => job.Metadata))
             .Concat(sets.Select(set => set.Metadata));
@@ -44,6 +47,8 @@ internal static class ConvergenceCheck
             if (metadata.IsBeingDeleted) return $"{metadata.Name} is still being deleted";
         }
 
+        if (runs.Find(run => !run.IsFinished) is { } active) return $"run {active.Metadata.Name} has not finished";
+        if (All<Workflow>(view).Exists(one => one.Status.LastScheduleTime is null)) return "a workflow has not run";
         foreach (var job in jobs)
         {
             if (!job.IsFinished) return $"job {job.Metadata.Name} has not finished";

@@ -3,6 +3,7 @@ using System.Text;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Storage;
@@ -43,11 +44,14 @@ internal sealed class ObjectLedger
     private readonly string _podPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Pod.Resource, null));
     private readonly string _offerPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Offer.Resource, null));
     private readonly string _jobPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Job.Resource, null));
+    private readonly string _runPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(WorkflowRun.Resource, null));
     private Revision _read;
     private Fingerprint _fingerprint;
 
     /// <summary>A fingerprint that is equal for two runs with the same writes in the same order.</summary>
     public ulong RunFingerprint => _fingerprint.Value;
+
+    public WorkflowLedger Workflows { get; } = new();
 
     public int WriteCount { get; private set; }
 
@@ -105,6 +109,13 @@ internal sealed class ObjectLedger
         {
             if (change.Previous is null) CheckJob(job);
             else CheckSuccesses(job);
+            Workflows.Check(StoredObjects.ToObject(Job.Resource, job).As<Job>(), isNew: change.Previous is null);
+        }
+
+        if (key.StartsWith(_runPrefix, StringComparison.Ordinal) && change.Current is { } run)
+        {
+            Workflows.Check(
+                StoredObjects.ToObject(WorkflowRun.Resource, run).As<WorkflowRun>(), isNew: change.Previous is null);
         }
     }
 

@@ -13,6 +13,7 @@ using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 
@@ -42,7 +43,7 @@ internal sealed class Tenant(
     private readonly Dictionary<string, string> _namespaces = [];
     private int _number;
 
-    public async Task WorkAsync(TimeSpan end)
+    public async Task WorkAsync(TimeSpan end, bool hasWorkflows)
     {
         await CreateAsync(PriorityClass.Resource, """{"metadata":{"name":"urgent"},"value":1000}""");
         await CreateAsync(Queue.Resource, """{"metadata":{"name":"production"},"spec":{"tier":"production"}}""");
@@ -51,6 +52,7 @@ internal sealed class Tenant(
             Fill(
                 """{"metadata":{"name":"$name","labels":{"$label":"production"}}}""",
                 ("$name", Important), ("$label", Queue.NamespaceLabel)));
+        if (hasWorkflows) await MakeWorkflowAsync();
         while (time.Elapsed < end)
         {
             try
@@ -136,6 +138,30 @@ internal sealed class Tenant(
             """,
             ("$name", name), ("$policy", random.Pick(["Allow", "Forbid", "Replace"])), ("$kept", random.Below(3)),
             ("$spec", JobSpec(isFailing: false))));
+    }
+
+    // A random graph that runs twice. Some steps fail, and some Jobs are deleted as soon as they finish.
+    private Task MakeWorkflowAsync()
+    {
+        var steps = new JsonArray();
+        for (var count = random.Between(3, 6); steps.Count < count;)
+        {
+            var step = new JsonObject { ["name"] = $"s{steps.Count}" };
+            step.SetTexts("after", [.. steps.Select(parent => parent.Text("name")).Where(_ => random.NextBool(0.6))]);
+            if (step.Count("after") > 0 && random.NextBool(0.4)) step["when"] = random.Pick(["AnyFailed", "AllEnded"]);
+            var job = step["job"] = JsonNode.Parse(JobSpec(isFailing: random.NextBool(0.2)))!;
+            job["completions"] = 1;
+            if (random.NextBool(0.5)) job["ttlSecondsAfterFinished"] = 0;
+            steps.Add(step);
+        }
+
+        return CreateAsync(Workflow.Resource, Fill(
+            """
+            {"metadata":{"name":"$name"},"spec":{"schedule":"R2//PT30S","concurrencyPolicy":"$policy",
+            "successfulRunsHistoryLimit":$kept,"failedRunsHistoryLimit":$kept,"steps":$steps}}
+            """,
+            ("$name", Next("flow")), ("$policy", random.Pick(["Allow", "Forbid", "Replace"])),
+            ("$kept", random.Below(2)), ("$steps", steps.ToJsonString())));
     }
 
     private Task MakeDeploymentAsync()
