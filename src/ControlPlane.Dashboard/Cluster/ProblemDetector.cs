@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
 
@@ -91,6 +92,16 @@ internal static class ProblemDetector
             if (last is null) return OfFailedCreate(cluster, workload);
             view = last;
             pods = pods.Where(pod => pod.Metadata.ControllerRef?.Uid == last.Metadata.Uid);
+        }
+
+        if ((view is Workflow ? WorkItem.LatestRunIn(workload.Parts) : view) is WorkflowRun run)
+        {
+            // Only the latest attempt of the latest run reflects the current state.
+            var steps = run.Status.Steps.Where(step => step.Phase is "Running" or "Failed").Select(step => step.Job);
+            var jobs = workload.Parts.Select(part => part.View).OfType<Job>()
+                .IntersectBy(steps, job => job.Metadata.Name).OrderBy(job => job.Metadata.Name).ToList();
+            if (jobs.Find(job => job.IsFailed) is { } failed) (view, jobs) = (failed, [failed]);
+            pods = pods.Where(pod => jobs.Exists(job => job.Metadata.Uid == pod.Metadata.ControllerRef?.Uid));
         }
 
         if (view is Job { IsComplete: true }) return null;

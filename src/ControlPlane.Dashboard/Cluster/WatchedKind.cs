@@ -15,6 +15,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
@@ -27,7 +28,7 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
     [
         Of<Node>(), Of<Pod>(), Of<Event>(), Of<Queue>(), Of<Deployment>(), Of<ReplicaSet>(), Of<StatefulSet>(),
         Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(), Of<Service>(), Of<EndpointSlice>(),
-        Of<PersistentVolumeClaim>(), Of<StorageClass>(),
+        Of<PersistentVolumeClaim>(), Of<StorageClass>(), Of<Workflow>(), Of<WorkflowRun>(),
         .. WebhookView.Resources.Select(kind => new WatchedKind(kind, item => new(item, WebhookView.Of(item)))),
         new(Secret.Resource, item => new(item, PluginView.Of(item))) { Query = PluginView.Heads },
     ];

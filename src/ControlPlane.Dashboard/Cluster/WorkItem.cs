@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Api.Views;
@@ -28,13 +29,15 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         ReplicaSet it => (it.Status.ReadyReplicas, it.Replicas),
         DaemonSet it => (it.Status.NumberReady, it.Status.DesiredNumberScheduled),
         Job it => (it.Status.Succeeded, it.Spec.Completions ?? 1),
+        WorkflowRun it => (it.Status.Steps.Count(step => step.HasEnded), it.Spec.Steps.Length),
         Pod it => (it.IsReady || it.Status.Phase == "Succeeded" ? 1 : 0, 1),
         CustomView => (Pods.Count(pod => pod.IsReady), Pods.Count(pod => pod.IsAlive)),
         _ => (0, 0),
     };
 
     /// <summary>Whether it runs to completion, like a Job, rather than indefinitely.</summary>
-    public bool RunsToCompletion => Item.View is Job or CronJob or Pod { Spec.RestartPolicy: not (null or "Always") };
+    public bool RunsToCompletion =>
+        Item.View is Job or CronJob or Workflow or WorkflowRun or Pod { Spec.RestartPolicy: not (null or "Always") };
 
     /// <summary>
     /// Estimates when a Job or rollout will finish at its current rate. Returns null if there is no estimate.
@@ -54,16 +57,22 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
             : Saturating.Add(since, Saturating.Seconds((now - since).TotalSeconds / done * wanted));
     }
 
-    /// <summary>Returns a CronJob's future run times as an infinite sequence. Empty for other kinds.</summary>
+    /// <summary>Returns the future run times, which may be infinite. Empty without a schedule.</summary>
     public IEnumerable<DateTimeOffset> RunsAfter(DateTimeOffset now) =>
         Item.View is CronJob { Spec.Suspend: not true } cron && TimeZones.TryFind(cron.Spec.TimeZone, out var zone)
             && CronSchedule.TryParse(cron.Spec.Schedule, out var schedule, out _)
-            ? CronClock.Of(cron, schedule, zone).After(now) : [];
+            ? CronClock.Of(cron, schedule, zone).After(now) : (Item.View as Workflow)?.CreateClock()?.After(now) ?? [];
+
+    internal static WorkflowRun? LatestRunIn(IEnumerable<ClusterItem> items) => items.Select(item => item.View)
+        .OfType<WorkflowRun>().MaxBy(run => (run.Metadata.CreationTimestamp, run.Metadata.Name));
 
     /// <summary>A short description of its state.</summary>
     public string State => Item.View switch
     {
-        CronJob { Spec.Suspend: true } => "suspended",
+        CronJob { Spec.Suspend: true } or Workflow { Spec.Suspend: true } => "suspended",
+        Workflow it => it.Spec.Schedule ?? "on demand",
+        WorkflowRun { IsFinished: true } it => it.Status.Phase!.ToLowerInvariant(),
+        WorkflowRun => $"{Progress.Done} of {Progress.Wanted} steps ended",
         CronJob it => it.Spec.Schedule,
         Job { IsFailed: true } => "failed",
         Job { IsComplete: true } => "complete",
@@ -75,6 +84,7 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         _ => $"{Progress.Done} of {Progress.Wanted} ready",
     };
 
-    /// <summary>Whether it is a finished Job or pod.</summary>
-    public bool IsFinished => Item.View is Job { IsFinished: true } or Pod { IsFinished: true };
+    /// <summary>Whether it is a finished Job, WorkflowRun or pod.</summary>
+    public bool IsFinished =>
+        Item.View is Job { IsFinished: true } or WorkflowRun { IsFinished: true } or Pod { IsFinished: true };
 }

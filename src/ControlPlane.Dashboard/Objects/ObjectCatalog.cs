@@ -18,7 +18,8 @@ public sealed record ObjectCatalog(ResourceRegistry Kinds)
     /// <summary>Returns whether a kind is read from the snapshot, which has the numerous and busy ones.</summary>
     public static bool IsFromSnapshot(ResourceDescriptor kind) => kind.Custom is not null || kind.QualifiedName
         is "pods" or "nodes" or "events" or "namespaces" or "queues.controlplane.dev" or "deployments.apps"
-        or "replicasets.apps" or "statefulsets.apps" or "daemonsets.apps" or "jobs.batch" or "cronjobs.batch";
+        or "replicasets.apps" or "statefulsets.apps" or "daemonsets.apps" or "jobs.batch" or "cronjobs.batch"
+        or "workflows.controlplane.dev" or "workflowruns.controlplane.dev";
 
     public IEnumerable<ResourceObject> ObjectsOf(ResourceDescriptor kind, ClusterSnapshot cluster) =>
         Lists.TryGetValue(kind, out var list) ? list : cluster.ItemsOf(kind).Select(item => item.Object);

@@ -56,6 +56,9 @@ internal static class ObjectFacts
         ],
         ["cronjobs.batch"] =
             [("Concurrency", "spec.concurrencyPolicy"), ("Last success", "status.lastSuccessfulTime")],
+        ["workflows.controlplane.dev"] =
+            [("Concurrency", "spec.concurrencyPolicy"), ("Last success", "status.lastSuccessfulTime")],
+        ["workflowruns.controlplane.dev"] = [("Attempt", "spec.attempt"), ("Scheduled for", "spec.scheduledTime")],
         ["queues.controlplane.dev"] =
         [
             ("Guarantee", "spec.guarantee"), ("Limit", "spec.limit"), ("Borrowing", "spec.borrowing"),
