@@ -1,4 +1,4 @@
-# Requires an ingress controller in the cluster. Without one, it has no effect.
+# An Ingress for a third-party controller. Without ingressClassName, it gets the default class, normally the built-in one.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

@@ -10,6 +10,7 @@ using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Events;
 using ControlPlane.Controllers.GarbageCollection;
 using ControlPlane.Controllers.HorizontalPodAutoscalers;
+using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Namespaces;
 using ControlPlane.Controllers.Nodes;
@@ -49,6 +50,7 @@ internal static class BuiltInControllers
             new DefinitionDeletion(context, "definition-controller"),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),
+            IngressController.Create(context),
             new SweepController(
                 context, "node-controller", options.Nodes.SweepPeriod, [Node.Resource, Pod.Resource],
                 heartbeats.Sweep, wakes: Node.Resource),

@@ -13,7 +13,7 @@ public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServe
         var created = await kubectl.RunAsync(
             "-n", space, "create", "ingress", "web", "--class=nginx", "--rule=web.example.com/*=web:80");
         Assert.Equal("ingress.networking.k8s.io/web created\n", created.Output);
-        Assert.Contains("Warning: spec: there is no built-in ingress controller", created.Error);
+        Assert.Contains("Warning: spec.ingressClassName: there is no IngressClass \"nginx\"", created.Error);
         const string Policy =
             """
             apiVersion: networking.k8s.io/v1

@@ -40,6 +40,16 @@ internal sealed class HostNetworking(
     private IPNetwork? _range = RangeIn(Path.Combine(data, "pod-range"));
 
     private readonly TaskCompletionSource _used = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _routed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public string NodeName => name;
+
+    public IPAddress NodeAddress { get; } = nodeAddress;
+
+    /// <summary>Completes when this host first needs routes to the pods of other nodes.</summary>
+    public Task WhenRouted => Task.WhenAny(_used.Task, _routed.Task);
+
+    public bool HasCachedLoadBalancers => _cache.LoadBalancers.Count > 0;
 
     /// <summary>Completes when the first pod uses cluster networking.</summary>
     public Task WhenUsed => _used.Task;
@@ -71,12 +81,33 @@ internal sealed class HostNetworking(
         _cache.Save(services, slices);
     }
 
+    /// <summary>Sets up the routes to other nodes' pods for a proxy, even if no local pod needs them.</summary>
+    public void RequireRoutes()
+    {
+        if (_networks.UnsupportedReason is null) _routed.TrySetResult();
+    }
+
+    /// <inheritdoc cref="NftablesRules.IsForwarded"/>
+    public bool IsForwarded(DnatRule wanted) => _rules.IsForwarded(wanted);
+
+    /// <summary>Updates the DNAT rules of load balancers. They apply once a pod uses cluster networking.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public void SetLoadBalancers(ImmutableArray<DnatRule> rules)
+    {
+        if (!rules.IsEmpty) RequireRoutes();
+        lock (_starting)
+        {
+            _cache.Save(rules);
+            if (_isRestored && _range is { } range) _rules.Set("load-balancers", range, rules);
+        }
+    }
+
     /// <summary>Updates the routes to pods on other nodes.</summary>
     /// <exception cref="NetlinkException">The update failed.</exception>
     public void SetNodes(IReadOnlyList<Node> nodes)
     {
         _cache.Save(nodes);
-        if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, nodeAddress, range, _cluster));
+        if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, NodeAddress, range, _cluster));
     }
 
     /// <summary>Applies the cluster's address ranges, as read from the API.</summary>
@@ -234,6 +265,7 @@ internal sealed class HostNetworking(
                     _rules.Adopt("services", range, ServiceDnatRules.Of(services, slices, name, (_, _) => { }));
                 }
 
+                _rules.Adopt("load-balancers", range, [.. _cache.LoadBalancers]);
                 if (_cache.Nodes is { } nodes) SetNodes(nodes);
             }
             catch (NetlinkException)

@@ -1,6 +1,9 @@
+using System.Net;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
@@ -23,6 +26,26 @@ internal sealed class NetworkCache(string data)
 
     public ClusterRanges Ranges =>
         CacheFile.Read(PathOf("ranges"), json => ClusterRanges.Read(json.AsObject())) ?? ClusterRanges.Default;
+
+    public IReadOnlyList<DnatRule> LoadBalancers => CacheFile.Read(PathOf("load-balancers"), json => json.Items()
+        .Select(rule => new DnatRule(IPAddress.Parse(rule.Text("address")), (byte)rule.Number("protocol")!.Value,
+            (int)rule.Number("port")!.Value, [.. rule.Texts("targets").Select(text => IPEndPoint.Parse(text))])
+        {
+            PortUse = LoadBalancerUse.Proxied,
+            IsSticky = rule.Flag("sticky") == true,
+            Sources = [.. rule.Texts("sources").Select(text => IPNetwork.Parse(text))],
+        }).ToList()) ?? [];
+
+    public void Save(IEnumerable<DnatRule> loadBalancers) => CacheFile.Write(PathOf("load-balancers"),
+        new JsonArray([.. loadBalancers.Select(rule => new JsonObject
+        {
+            ["address"] = $"{rule.Address}",
+            ["protocol"] = rule.Protocol,
+            ["port"] = rule.Port,
+            ["sticky"] = rule.IsSticky,
+            ["targets"] = new JsonArray([.. rule.Targets.Select(target => $"{target}")]),
+            ["sources"] = new JsonArray([.. rule.Sources.Select(source => $"{source}")]),
+        })]));
 
     public void Save(ClusterRanges ranges) => CacheFile.Write(PathOf("ranges"), ranges.ToData());
 

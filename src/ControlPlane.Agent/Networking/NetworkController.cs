@@ -1,12 +1,10 @@
 using System.Text.Json.Nodes;
-using System.Threading.Channels;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -61,24 +59,26 @@ internal sealed class NetworkController(
     }
 
     /// <summary>Runs until canceled.</summary>
-    public Task RunAsync(CancellationToken cancellationToken)
-    {
-        var services = CreateInformer(Service.Resource, ListQuery.All);
-        var slices = CreateInformer(EndpointSlice.Resource, ListQuery.All);
-        var nodes = CreateInformer(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
-        Task SetServicesAsync()
+    public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
+        SyncFirewallLoopAsync(cancellationToken),
+        new LoadBalancerController(client, network, time, logger).RunAsync(cancellationToken),
+        SyncLoopAsync(network.WhenUsed, WatchServices, "services", cancellationToken),
+        SyncLoopAsync(network.WhenRouted, group =>
         {
-            network.SetServices(All<Service>(services), All<EndpointSlice>(slices),
-            (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
-                service.Metadata.Namespace, service.Metadata.Name));
-            return Task.CompletedTask;
-        }
+            var nodes = group.Watch(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
+            return () => SetNodesAsync(nodes.Views<Node>(), cancellationToken);
+        }, "pods on other nodes", cancellationToken));
 
-        return Task.WhenAll(
-            SyncFirewallLoopAsync(cancellationToken),
-            SyncLoopAsync([services, slices], SetServicesAsync, "services", cancellationToken),
-            SyncLoopAsync([nodes], () => SetNodesAsync(All<Node>(nodes), cancellationToken), "pods on other nodes",
-                cancellationToken));
+    private Func<Task> WatchServices(InformerGroup group)
+    {
+        var (services, slices) = (group.Watch(Service.Resource), group.Watch(EndpointSlice.Resource));
+        return () =>
+        {
+            network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
+                (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
+                    service.Metadata.Namespace, service.Metadata.Name));
+            return Task.CompletedTask;
+        };
     }
 
     // A range added to the cluster matters only once a node's pod CIDR is allocated from it.
@@ -95,39 +95,27 @@ internal sealed class NetworkController(
         network.SetNodes(nodes);
     }
 
-    private static List<T> All<T>(Informer informer) where T : class, IResource<T> =>
-        [.. informer.Cache.All().Select(item => item.As<T>())];
-
-    private Informer CreateInformer(ResourceDescriptor resource, ListQuery query) =>
-        new(client, resource, query, indexes: [], time: time, chance: random);
-
+    /// <param name="watch">Starts the informers, and returns the function that applies their state.</param>
     private async Task SyncLoopAsync(
-        Informer[] informers, Func<Task> apply, string subject, CancellationToken cancellationToken)
+        Task needed, Func<InformerGroup, Func<Task>> watch, string subject, CancellationToken cancellationToken)
     {
-        // One pending signal suffices, since each sync reads the whole state.
-        var changes = Channel.CreateBounded<bool>(
-            new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
-        foreach (var informer in informers) informer.OnChange(_ => changes.Writer.TryWrite(true));
-        var watching = Task.CompletedTask;
+        await using var group = new InformerGroup(client, time, random);
         try
         {
-            await network.WhenUsed.WaitAsync(cancellationToken);
-            watching = Task.WhenAll(informers.Select(informer => informer.RunAsync(cancellationToken)));
-            foreach (var informer in informers) await informer.WhenSynced(cancellationToken);
-            do
+            await needed.WaitAsync(cancellationToken);
+            var apply = watch(group);
+            await group.WhenSynced(cancellationToken);
+            group.Signal();
+            while (await group.WaitAsync(null, cancellationToken))
             {
-                changes.Reader.TryRead(out _);
                 await ApplyAsync(apply, subject);
                 await Task.Delay(DebounceInterval, time, cancellationToken);
             }
-            while (await changes.Reader.WaitToReadAsync(cancellationToken));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             // Shutting down. Rules and routes stay in place for the pods that keep running.
         }
-
-        await watching;
     }
 
     private async Task SyncFirewallLoopAsync(CancellationToken cancellationToken)

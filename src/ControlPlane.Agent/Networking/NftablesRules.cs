@@ -91,6 +91,17 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
         }
     }
 
+    /// <summary>Returns whether a node port or a host port has the port of a load balancer's rule.</summary>
+    public bool IsForwarded(DnatRule wanted)
+    {
+        lock (_lock)
+        {
+            return _rulesByOwner.Values.SelectMany(own => own).Any(rule => rule.PortUse is null
+                && (rule.Protocol, rule.Port) == (wanted.Protocol, wanted.Port)
+                && rule.Address?.Equals(wanted.Address) != false);
+        }
+    }
+
     /// <summary>Removes an owner's rules.</summary>
     /// <exception cref="NetlinkException">The update failed.</exception>
     public void Remove(string owner)
@@ -134,7 +145,9 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
 
         _hasNftables = _proxies is null;
         if (_hasNftables) File.Delete(_proxyMarkerFile);
-        _proxies?.Set(forwards);
+
+        // Load balancers have sockets of their own.
+        _proxies?.Set(forwards.FindAll(forward => forward.PortUse is null));
         var before = _applied ?? [];
         _applied = forwards;
         try
@@ -232,6 +245,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
         {
             var name = ChainOf(forward);
             batch.AddChain(name);
+            if (!forward.Sources.IsEmpty) name = AddSourceFilter(batch, name, forward.Sources);
             if (forward is { IsSticky: true, Targets.Length: > 1 }) AddStickyTargets(batch, name, forward);
             else AddTargets(batch, name, forward.Targets);
         }
@@ -245,6 +259,24 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
             batch.AddRule(chain, rule => rule.DispatchByDestination(ByAddress));
             batch.AddRule(chain, rule => rule.DispatchByPort(ByPort));
         }
+    }
+
+    /// <returns>The chain that the allowed clients reach.</returns>
+    private static string AddSourceFilter(NftablesBatch batch, string chain, ImmutableArray<IPNetwork> sources)
+    {
+        var allowed = $"{chain}-allowed";
+        batch.AddChain(allowed);
+        foreach (var source in sources)
+        {
+            batch.AddRule(chain, rule =>
+            {
+                rule.RequireSource(source);
+                rule.Jump(allowed);
+            });
+        }
+
+        batch.AddRule(chain, rule => rule.Drop());
+        return allowed;
     }
 
     // Use filter chains, since kernels before 5.11 cannot reject in prerouting.
@@ -330,8 +362,9 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
 
     private static bool IsSame(ImmutableArray<DnatRule> left, ImmutableArray<DnatRule> right) =>
         left.Length == right.Length && left.Zip(right).All(pair =>
-            pair.First with { Targets = default, Draining = default }
-                == pair.Second with { Targets = default, Draining = default }
+            pair.First with { Targets = default, Draining = default, Sources = default }
+                == pair.Second with { Targets = default, Draining = default, Sources = default }
+                && pair.First.Sources.SequenceEqual(pair.Second.Sources)
                 && pair.First.Targets.SequenceEqual(pair.Second.Targets)
                 && pair.First.Draining.SequenceEqual(pair.Second.Draining));
 }

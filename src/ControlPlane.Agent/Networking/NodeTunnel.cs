@@ -14,8 +14,10 @@ namespace ControlPlane.Agent.Networking;
 /// <param name="nodeAddress">The address at which other nodes reach this one.</param>
 internal sealed class NodeTunnel(IPAddress nodeAddress)
 {
-    private const string Link = "controlplane0";
-    private const int Port = 4789, NetworkId = 244;
+    public const string Link = "controlplane0";
+    public const int Port = 4789;
+
+    private const int NetworkId = 244;
 
     // The encapsulation overhead: Ethernet, IP, UDP and VXLAN headers.
     private const int HeaderBytes = 50;

@@ -133,6 +133,8 @@ internal sealed class PortProxy : IAsyncDisposable
     private IPEndPoint? ChooseTarget(EndPoint client) => Rule switch
     {
         { Targets.IsEmpty: true } => null,
+        { Sources: { IsEmpty: false } sources }
+            when !sources.Any(source => source.Contains(((IPEndPoint)client).Address)) => null,
         { IsSticky: true } sticky => sticky.TargetFor(((IPEndPoint)client).Address.GetAddressBytes()[^1]),
         { Targets: var targets } => targets[Random.Shared.Next(targets.Length)],
     };

@@ -37,6 +37,26 @@ internal static class ServiceDnatRules
         return forwards.ToImmutable();
     }
 
+    /// <summary>Returns one rule for each port of a LoadBalancer, on this node's address.</summary>
+    public static List<DnatRule> ForLoadBalancer(
+        Service service, List<EndpointSlice> serviceSlices, string node, IPAddress nodeAddress)
+    {
+        // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
+        var sources = (service.Spec.LoadBalancerSourceRanges ?? [])
+            .Select(text => Ipv4Cidr.TryParse(text) ?? new(IPAddress.Any, 32)).ToImmutableArray();
+        var only = service.Spec.ExternalTrafficPolicy == "Local" ? node : null;
+        return [.. service.Spec.Ports.Select(port =>
+        {
+            var all = TargetsOf(serviceSlices, port, null, _ => true);
+            return RuleOf(service, serviceSlices, port, nodeAddress, port.Port, only) with
+            {
+                Sources = sources,
+                PortUse = all.IsEmpty ? LoadBalancerUse.Idle
+                    : all.Contains(new(nodeAddress, port.Port)) ? LoadBalancerUse.BoundByPod : LoadBalancerUse.Proxied,
+            };
+        })];
+    }
+
     private static List<DnatRule> Of(Service service, List<EndpointSlice> serviceSlices, string node)
     {
         var forwards = new List<DnatRule>();
@@ -45,26 +65,30 @@ internal static class ServiceDnatRules
         if (!IPAddress.TryParse(service.Spec.ClusterIP, out var address) || !IsIpv4(address)) return forwards;
         foreach (var port in service.Spec.Ports)
         {
-            var protocol = DnatRule.ProtocolOf(port.Protocol);
-            DnatRule From(IPAddress? entry, int number, string? policy)
-            {
-                var only = policy == "Local" ? node : null;
-                var ready = TargetsOf(serviceSlices, port, only, IsReady);
-                var draining = TargetsOf(serviceSlices, port, only, IsDraining);
-                return new(entry, protocol, number, ready.IsEmpty ? draining : ready)
-                {
-                    IsSticky = service.Spec.SessionAffinity == "ClientIP",
-                    Draining = protocol == DnatRule.Udp && !ready.IsEmpty ? draining : [],
-                    DropsPackets = only is not null && ready.IsEmpty && draining.IsEmpty
-                        && !TargetsOf(serviceSlices, port, null, one => IsReady(one) || IsDraining(one)).IsEmpty,
-                };
-            }
+            DnatRule From(IPAddress? entry, int number, string? policy) =>
+                RuleOf(service, serviceSlices, port, entry, number, policy == "Local" ? node : null);
 
             forwards.Add(From(address, port.Port, service.Spec.InternalTrafficPolicy));
             if (port.NodePort is > 0 and var own) forwards.Add(From(null, own, service.Spec.ExternalTrafficPolicy));
         }
 
         return forwards;
+    }
+
+    /// <param name="only">The node to which the targets are limited, or null.</param>
+    private static DnatRule RuleOf(
+        Service service, List<EndpointSlice> slices, ServicePort port, IPAddress? entry, int number, string? only)
+    {
+        var protocol = DnatRule.ProtocolOf(port.Protocol);
+        var ready = TargetsOf(slices, port, only, IsReady);
+        var draining = TargetsOf(slices, port, only, IsDraining);
+        return new(entry, protocol, number, ready.IsEmpty ? draining : ready)
+        {
+            IsSticky = service.Spec.SessionAffinity == "ClientIP",
+            Draining = protocol == DnatRule.Udp && !ready.IsEmpty ? draining : [],
+            DropsPackets = only is not null && ready.IsEmpty && draining.IsEmpty
+                && !TargetsOf(slices, port, null, one => IsReady(one) || IsDraining(one)).IsEmpty,
+        };
     }
 
     private static bool IsReady(SliceEndpoint endpoint) => endpoint.Conditions?.Ready != false;

@@ -30,6 +30,7 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
         if (request.Subresource is not null) return;
         KindTable.RulesOf(request.Resource).Warn(request.Object!, request.Warnings);
         new NodeFeatureWarnings(request.View, request.Warnings).Add(request.Object!, request.Resource);
+        ClusterFeatureWarnings.Add(request);
     }
 
     private static Surroundings SurroundingsOf(StoreView view, NodeLossTimes nodeLoss)

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.Store.States;
@@ -49,7 +50,9 @@ internal sealed class NodeRestrictionAdmission : AdmissionPlugin
         foreach (var label in labels.Where(IsRestricted)) RequireUnchanged(request, scope, "metadata", "labels", label);
     }
 
-    private static bool IsRestricted(string label) => label.Split('/') is [var domain, _]
+    // The ingress label would give the node the TLS keys of all Ingresses.
+    private static bool IsRestricted(string label) => label == BuiltInIngress.NodeLabel
+        || label.Split('/') is [var domain, _]
         && (domain == RestrictedDomain || domain.EndsWith($".{RestrictedDomain}", StringComparison.Ordinal));
 
     private static void RequireUnchanged(AdmissionRequest request, NodeScope scope, params ReadOnlySpan<string> path)

@@ -18,6 +18,8 @@ internal sealed class ClusterAuthorizer(PipelineContext context) : IAuthorizer
     private readonly StoreCache<RbacPolicy> _policy =
         new(context, RbacResources.All, view => new(resource => RecordsOf(context, view, resource)));
 
+    private readonly IngressGrants _ingress = new(context);
+
     /// <summary>The roles and bindings at this server's latest revision.</summary>
     public RbacPolicy Policy => _policy.Latest;
 
@@ -31,7 +33,7 @@ internal sealed class ClusterAuthorizer(PipelineContext context) : IAuthorizer
         if (!request.IsResource && ServerRoutes.Find(request) is { } route) return route.Admits(caller);
         if (BuiltInGrants.For(caller, request.Namespace).Allow(request)) return true;
         reason = Policy.FindGrant(caller, request)?.Reason;
-        return reason is not null;
+        return reason is not null || _ingress.Allow(caller, request);
     }
 
     /// <summary>Returns the rules that apply to a caller, for <c>kubectl auth can-i --list</c>.</summary>

@@ -40,10 +40,17 @@ internal sealed class SweepController : IController
         _sweep = sweep;
         _informers = [.. reads.Select(context.Informers.For)];
         _executor = new(context.Client, context.Events, name);
-        if (wakes is not null) context.Informers.For(wakes).OnChange(_ => Wake());
+        if (wakes is not null) WakeOn(wakes, _ => true);
     }
 
     public string Name { get; }
+
+    /// <summary>Makes changes to some objects of a kind trigger a sweep. Call it before the controller runs.</summary>
+    public void WakeOn(ResourceDescriptor resource, Func<ResourceObject, bool> isRelevant) =>
+        _context.Informers.For(resource).OnChange(change =>
+        {
+            if (isRelevant(change.Latest)) Wake();
+        });
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {

@@ -16,6 +16,7 @@ internal static class AllCommands
         var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());
         return CommandTree.Create(terminal,
             DevCommand.Create(terminal), InitCommand.Create(), server, agent, ImageCommand.Create(terminal),
-            InstallCommand.Create(terminal, server, agent), PluginCommand.Create(terminal));
+            InstallCommand.Create(terminal, server, agent), PluginCommand.Create(terminal),
+            IngressProxyCommand.Create(terminal));
     }
 }

@@ -101,8 +101,11 @@ internal sealed class ServerPair : IAsyncDisposable
             response => response.IsSuccess, StartTimeout);
         await CreateAsync(Seeds.Parse($"{{apiVersion: v1, kind: Namespace, metadata: {{name: {Namespace}}}}}"));
         await CreateAsync(Seeds.Parse("{apiVersion: v1, kind: ServiceAccount, metadata: {name: default}}"));
-        // Only our server starts with a default StorageClass.
+        // Only our server starts with a default StorageClass and a default IngressClass.
         await SendAsync(HttpMethod.Delete, "/apis/storage.k8s.io/v1/storageclasses/local", null);
+        await SendAsync(HttpMethod.Patch, "/api/v1/namespaces/kube-system/configmaps/controlplane-features",
+            Seeds.Parse("{data: {ingress: 'false', fast-recovery: 'false'}}"));
+        await SendAsync(HttpMethod.Delete, "/apis/networking.k8s.io/v1/ingressclasses/controlplane", null);
     }
 
     private async Task<Response> SendAsync(

@@ -30,6 +30,8 @@ internal sealed class MachinePool : IAsyncDisposable
     /// <summary>The time without a heartbeat after which a node is unreachable.</summary>
     public string NodeGracePeriod { get; init; } = "8s";
 
+    public BinaryProcess Server => _servers.OfType<BinaryProcess>().Single();
+
     public string KubeConfig => Scratch["kubeconfig"];
 
     public string Output => string.Concat(_machines.Select(machine => $"{machine.Key}:\n{machine.Value.Output}"));

@@ -31,6 +31,12 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
     /// </summary>
     public bool IsHostPort { get; init; }
 
+    /// <summary>How a LoadBalancer uses the port on this node. Null for other rules.</summary>
+    public LoadBalancerUse? PortUse { get; init; }
+
+    /// <summary>The clients that may connect. If empty, all may.</summary>
+    public ImmutableArray<IPNetwork> Sources { get; init; } = [];
+
     /// <summary>Terminating pods, which get no new clients but keep their existing UDP flows.</summary>
     public ImmutableArray<IPEndPoint> Draining { get; init; } = [];
 
@@ -67,4 +73,15 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
             {
                 IsHostPort = true,
             });
+}
+
+internal enum LoadBalancerUse
+{
+    /// <summary>The Service has no endpoints.</summary>
+    Idle,
+
+    Proxied,
+
+    /// <summary>One of the Service's pods uses the host's network and listens on the port itself.</summary>
+    BoundByPod,
 }

@@ -129,6 +129,14 @@ internal static class NftablesExpressions
 
     public static void Accept(this NetlinkMessage rule) => rule.AddVerdict(1);
 
+    /// <summary>Evaluates another chain, and continues in this one unless that accepts or drops the packet.</summary>
+    public static void Jump(this NetlinkMessage rule, string chain)
+    {
+        const uint jump = unchecked((uint)-3);
+        rule.Add("immediate", data => data.PutBigEndian(1, 0)
+            .Nest(2, value => value.Nest(2, verdict => verdict.PutBigEndian(1, jump).PutString(2, chain))));
+    }
+
     /// <summary>Writes a <c>goto</c> verdict as the value of a map element.</summary>
     public static void GoTo(this NetlinkMessage element, string chain)
     {
@@ -142,7 +150,7 @@ internal static class NftablesExpressions
     private static void RequireAddress(this NetlinkMessage rule, int offset, IPNetwork network, bool isIn)
     {
         rule.Load(Register1, NetworkHeader, offset, AddressBytes);
-        var mask = (int)(uint.MaxValue << 32 - network.PrefixLength);
+        var mask = (int)((long)uint.MaxValue << 32 - network.PrefixLength);
         rule.Mask(BitConverter.GetBytes(IPAddress.HostToNetworkOrder(mask)));
         rule.Compare(network.BaseAddress.GetAddressBytes(), isIn);
     }

@@ -21,14 +21,16 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
     public async Task<(Dictionary<string, string> Environment, List<BindMount> Mounts)> ResolveAsync(
         Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
     {
+        // The ingress proxy can use its token volume without a mount.
+        var getsVolumes = image is not null || IngressProxyLaunch.AppliesTo(pod);
         if (reader.Tokens is not null && TokenVolumes.IsWantedBy(pod, container)
-            && (image is not null || CanMountTokenOnHost(pod)))
+            && (getsVolumes || CanMountTokenOnHost(pod)))
         {
             (pod, container) = TokenVolumes.AddDefault(pod, container);
         }
 
         var sources = new Dictionary<SourceName, SourceData?>();
-        var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), image is not null || Sandbox.IsPossible);
+        var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), getsVolumes || Sandbox.IsPossible);
         var mounted = volumes.VolumesOf(container).ToList();
         foreach (var source in
             ContainerEnvironment.SourcesOf(container).Union(mounted.SelectMany(ProjectedFiles.SourcesOf)))

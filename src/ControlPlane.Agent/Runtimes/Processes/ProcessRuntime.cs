@@ -99,6 +99,12 @@ internal sealed class ProcessRuntime : IHostRuntime
                 pod, specification, node, image, cancellationToken);
             if (image is null)
             {
+                if (IngressProxyLaunch.AppliesTo(pod))
+                {
+                    _network?.RequireRoutes();
+                    specification = IngressProxyLaunch.Prepare(specification, environment, mounts);
+                }
+
                 return Spawn(pod, container, attempt, specification, directory, environment, mounts, report);
             }
 
@@ -147,6 +153,7 @@ internal sealed class ProcessRuntime : IHostRuntime
         if (directory.LoadState() is not { } known) return LostRuns.Of(pod, _time.GetUtcNow());
         var network = NetworkOf(pod);
         if (!known.IsOver && (network is not null || ranImages == true)) _network?.AdoptPod(pod, network);
+        if (IngressProxyLaunch.AppliesTo(pod)) _network?.RequireRoutes();
         var state = PodStateMachine.Resume(known);
         report = WithMessage(report, pod, directory);
         for (var index = 0; index < state.Containers.Length; index++)

@@ -15,7 +15,7 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
 
     /// <summary>Finds the default class for an Ingress that does not specify one.</summary>
     public static readonly DefaultClass DefaultOne = new(
-        ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses"), "ingressclass.kubernetes.io/is-default-class");
+        ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses"), IngressClassView.DefaultAnnotation);
 
     public override void Default(JsonObject document) =>
         document.Object("spec", "parameters")?.DefaultText("scope", "Cluster");
@@ -55,9 +55,18 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
         errors.Invalid("spec.controller", Fields.Show(updated.At("spec", "controller")), "field is immutable");
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        warnings.Add($"spec.controller: {document.Text("spec", "controller")} is not built in; the class has"
-        + " no effect until that controller runs in the cluster");
+    public override void Warn(JsonObject document, ICollection<string> warnings)
+    {
+        if (document.Text("spec", "controller") is not BuiltInIngress.Controller and var controller)
+        {
+            warnings.Add($"spec.controller: {controller} is not built in; the class has no effect until that "
+                + "controller runs in the cluster");
+        }
+        else if (document.At("spec", "parameters") is not null)
+        {
+            warnings.Add("spec.parameters: has no effect: the built-in controller has no parameters");
+        }
+    }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [

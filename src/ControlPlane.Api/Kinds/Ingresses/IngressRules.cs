@@ -8,15 +8,12 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
 
-/// <summary>
-/// Ingresses are only stored, for third-party ingress controllers. The server does not route requests.
-/// </summary>
 internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration: true)
 {
     private const int HostsShownMax = 3;
 
     // The legacy annotation that predates spec.ingressClassName.
-    private const string LegacyClassAnnotation = "kubernetes.io/ingress.class";
+    internal const string LegacyClassAnnotation = "kubernetes.io/ingress.class";
 
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
@@ -60,10 +57,6 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
 
     public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
         LoadBalancerStatusValidation.Validate(ObjectCheck.Of(document, errors));
-
-    public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        warnings.Add("spec: there is no built-in ingress controller; this Ingress has no effect until an ingress"
-            + " controller runs in the cluster");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [

@@ -17,6 +17,12 @@ public sealed record Service : IResource<Service>
 
     public ServiceSpec Spec { get; init => field = value ?? new(); } = new();
 
+    public ExposedStatus? Status { get; init; }
+
+    /// <summary>Whether this is a LoadBalancer that is not assigned to a third-party controller.</summary>
+    [JsonIgnore]
+    public bool UsesDefaultLoadBalancer => Spec is { Type: "LoadBalancer", LoadBalancerClass: null };
+
     /// <summary>
     /// Whether the endpoints are derived from the selector. Otherwise they are managed manually or do not exist.
     /// </summary>
@@ -73,6 +79,12 @@ public sealed record ServiceSpec
 
     /// <summary>Whether pods are published as ready even if they are not.</summary>
     public bool? PublishNotReadyAddresses { get; init; }
+
+    /// <summary>The third-party controller of a LoadBalancer, or null for the built-in one.</summary>
+    public string? LoadBalancerClass { get; init; }
+
+    /// <summary>The CIDRs of the clients that may use the load balancer. If null or empty, all may.</summary>
+    public IReadOnlyList<string>? LoadBalancerSourceRanges { get; init; }
 }
 
 public sealed record ServicePort

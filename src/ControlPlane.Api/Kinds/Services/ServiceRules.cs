@@ -99,12 +99,6 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
 
     public override void Warn(JsonObject document, ICollection<string> warnings)
     {
-        if (document.Text("spec", "type") == "LoadBalancer")
-        {
-            warnings.Add("spec.type: this cluster does not provision load balancers; point your own at "
-                + "the service's nodePort on the nodes");
-        }
-
         if (document.Text("spec", "sessionAffinity") == "ClientIP")
         {
             warnings.Add("spec.sessionAffinity: the pod is chosen by client IP, without a timeout; a new pod "

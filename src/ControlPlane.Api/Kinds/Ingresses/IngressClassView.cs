@@ -1,0 +1,32 @@
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Api.Kinds.Ingresses;
+
+/// <summary>The typed view of an IngressClass.</summary>
+public sealed record IngressClassView : IResource<IngressClassView>
+{
+    public const string DefaultAnnotation = "ingressclass.kubernetes.io/is-default-class";
+
+    public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses");
+
+    public static JsonTypeInfo<IngressClassView> TypeInfo { get; } =
+        KindJson.TypeInfo<IngressClassView>(new IngressClassJson());
+
+    public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
+
+    public IngressClassSpec Spec { get; init => field = value ?? new(); } = new();
+
+    [JsonIgnore]
+    public bool IsDefault => Metadata.Annotations?.GetValueOrDefault(DefaultAnnotation) == "true";
+
+    [JsonIgnore]
+    public bool IsBuiltIn => Spec.Controller == BuiltInIngress.Controller;
+}
+
+public sealed record IngressClassSpec(string? Controller = null);
+
+[JsonSerializable(typeof(IngressClassView))]
+internal sealed partial class IngressClassJson : JsonSerializerContext;

@@ -1,0 +1,52 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.ApiServer.Storage;
+
+namespace ControlPlane.ApiServer.Admission;
+
+/// <summary>Warns about objects that depend on a disabled feature, and about fields that a feature ignores.</summary>
+internal static class ClusterFeatureWarnings
+{
+    public static void Add(AdmissionRequest request)
+    {
+        switch (request.Resource)
+        {
+            case { Plural: "ingresses", Group: "networking.k8s.io" }:
+                CheckIngress(request);
+                break;
+            case { Plural: "services", Group: "" }:
+                CheckService(request);
+                break;
+        }
+    }
+
+    private static void CheckIngress(AdmissionRequest request)
+    {
+        var name = request.Object.TextOrNull("spec", "ingressClassName");
+        if (name is null or BuiltInIngress.ClassName) Require(request, ClusterFeature.Ingress, "spec");
+        else if (request.View.Find(IngressClassView.Resource, null, name) is null)
+        {
+            request.Warnings.Add($"spec.ingressClassName: there is no IngressClass \"{name}\"; install its "
+                + $"controller, or use the built-in class \"{BuiltInIngress.ClassName}\"");
+        }
+    }
+
+    private static void CheckService(AdmissionRequest request)
+    {
+        var spec = request.Object.Object("spec") ?? [];
+        if (spec.Text("type") != "LoadBalancer" || spec.Has("loadBalancerClass")) return;
+        if (Require(request, ClusterFeature.LoadBalancer, "spec.type") && spec.Has("loadBalancerIP"))
+        {
+            request.Warnings.Add("spec.loadBalancerIP: has no effect: the Service gets the addresses of the nodes");
+        }
+    }
+
+    private static bool Require(AdmissionRequest request, ClusterFeature feature, string path)
+    {
+        if (request.View.IsEnabled(feature)) return true;
+        request.Warnings.Add($"{path}: has no effect without a third-party controller; to use the built-in one, "
+            + $"run: controlplane feature enable {feature.Name}");
+        return false;
+    }
+}

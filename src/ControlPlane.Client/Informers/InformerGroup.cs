@@ -1,0 +1,85 @@
+using System.Threading.Channels;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Client.Informers;
+
+/// <summary>
+/// Runs informers for a single loop that recomputes its whole state after any change. Only <see cref="Signal"/> is
+/// thread-safe.
+/// </summary>
+public sealed class InformerGroup(IResourceClient client, TimeProvider time, Random? random = null) : IAsyncDisposable
+{
+    private readonly Dictionary<Informer, (CancellationTokenSource Stop, Task Running)> _informers = [];
+
+    // One pending signal suffices, since the loop reads the whole state.
+    private readonly Channel<bool> _changes =
+        Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+
+    /// <summary>Called with each error that interrupts a watch, which is then retried.</summary>
+    public Action<ResourceDescriptor, Exception>? OnInterrupted { get; init; }
+
+    /// <summary>Starts an informer.</summary>
+    /// <param name="isRelevant">Selects the changes that wake the loop. If null, all do.</param>
+    public Informer Watch(
+        ResourceDescriptor resource, ListQuery? query = null, Func<CacheChange, bool>? isRelevant = null)
+    {
+        var informer = new Informer(client, resource, query, indexes: [], time: time, chance: random)
+        {
+            OnInterrupted = error => OnInterrupted?.Invoke(resource, error),
+            OnHandlerFailed = (_, _) => Signal(),
+        };
+        informer.OnChange(change =>
+        {
+            if (isRelevant?.Invoke(change) != false) Signal();
+        });
+        var stop = new CancellationTokenSource();
+        _informers[informer] = (stop, informer.RunAsync(stop.Token));
+        return informer;
+    }
+
+    /// <summary>Starts an informer for one object, which need not exist.</summary>
+    public Informer Watch(ResourceKey key) =>
+        Watch(key.Resource, new(key.Namespace, FieldSelector: $"metadata.name={key.Name}"));
+
+    /// <summary>Completes when all informers started so far have loaded their initial lists.</summary>
+    public Task WhenSynced(CancellationToken cancellationToken) =>
+        Task.WhenAll(_informers.Keys.Select(informer => informer.WhenSynced(cancellationToken)));
+
+    /// <summary>Wakes the loop.</summary>
+    public void Signal() => _changes.Writer.TryWrite(true);
+
+    /// <summary>Waits for a change since the previous call.</summary>
+    /// <param name="timeout">The longest wait, or null for no limit.</param>
+    /// <returns>False after the timeout.</returns>
+    public async Task<bool> WaitAsync(TimeSpan? timeout, CancellationToken cancellationToken)
+    {
+        using var expiry = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(expiry.Token, cancellationToken);
+        try
+        {
+            return await _changes.Reader.ReadAsync(either.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    public async Task StopAsync(Informer informer)
+    {
+        if (!_informers.Remove(informer, out var entry)) return;
+        await entry.Stop.CancelAsync();
+        await entry.Running;
+        entry.Stop.Dispose();
+    }
+
+    public async ValueTask DisposeAsync() => await Task.WhenAll(_informers.Keys.ToList().Select(StopAsync));
+}
+
+/// <summary>Typed access to an informer's cache.</summary>
+public static class InformerViews
+{
+    public static List<T> Views<T>(this Informer informer) where T : class, IResource<T> =>
+        [.. informer.Cache.All().Select(item => item.As<T>())];
+}

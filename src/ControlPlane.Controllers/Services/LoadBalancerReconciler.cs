@@ -1,0 +1,34 @@
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Services;
+
+namespace ControlPlane.Controllers.Services;
+
+/// <summary>Publishes the addresses of the ready nodes whose agents expose a LoadBalancer Service.</summary>
+public sealed class LoadBalancerReconciler : IReconciler<Service>
+{
+    public static string Name => "load-balancer-controller";
+
+    public static Interest Interest => Interest.For<Service>(one => one.UsesDefaultLoadBalancer || HasOurStatus(one))
+        .Watches<Node>((node, _) => ServicesOn(node));
+
+    public Plan Reconcile(Service resource, World world)
+    {
+        var name = new ObjectName(resource.Metadata.Namespace, resource.Metadata.Name);
+        var addresses = (resource.UsesDefaultLoadBalancer ? world.All<Node>() : [])
+            .Where(node => ServicesOn(node).Contains(name) && node.IsReady)
+            .SelectMany(node => node.Status.Addresses.Where(address => address.Type == "InternalIP").Take(1))
+            .Select(address => new LoadBalancerIngress(address.Address)).Distinct().ToList();
+        if (addresses.Count == 0 && !HasOurStatus(resource)) return new();
+        var annotation = addresses.Count == 0 ? null : ExposedStatus.Served;
+        return new Plan().SetStatus(resource, resource with { Status = ExposedStatus.Of(addresses) },
+            new Dictionary<string, string?> { [ExposedStatus.Annotation] = annotation });
+    }
+
+    private static bool HasOurStatus(Service service) =>
+        service.Metadata.Annotations?.ContainsKey(ExposedStatus.Annotation) == true;
+
+    private static IEnumerable<ObjectName> ServicesOn(Node node) =>
+        node.Metadata.Annotations?.GetValueOrDefault(ExposedStatus.NodeAnnotation) is not { } list ? []
+            : list.Split(',').Select(name => name.Split('/')).Select(parts => new ObjectName(parts[0], parts[^1]));
+}

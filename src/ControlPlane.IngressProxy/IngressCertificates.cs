@@ -1,0 +1,45 @@
+using System.Collections.Concurrent;
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Secrets;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.IngressProxy;
+
+/// <summary>The certificates from TLS Secrets, held only in memory. One thread writes, and any may read.</summary>
+internal sealed class IngressCertificates(ILogger logger)
+{
+    private readonly ConcurrentDictionary<ObjectName, (Secret Source, SslStreamCertificateContext? Chain)> _loaded = [];
+
+    /// <summary>Returns the certificate of the first of these Secrets that has one, or null.</summary>
+    public SslStreamCertificateContext? Find(IEnumerable<ObjectName> secrets) =>
+        secrets.Select(name => _loaded.GetValueOrDefault(name).Chain).FirstOrDefault(chain => chain is not null);
+
+    /// <summary>Loads a Secret if it has changed. If it is invalid, its previous certificate stays in use.</summary>
+    public void Load(ObjectName name, Secret secret)
+    {
+        var (previous, chain) = _loaded.GetValueOrDefault(name);
+        if (ReferenceEquals(previous, secret)) return;
+        try
+        {
+            string Pem(string key) => Encoding.UTF8.GetString(secret.Data?.GetValueOrDefault(key) ?? []);
+            var issuers = new X509Certificate2Collection();
+            issuers.ImportFromPem(Pem("tls.crt"));
+            chain = SslStreamCertificateContext.Create(
+                X509Certificate2.CreateFromPem(Pem("tls.crt"), Pem("tls.key")), issuers, offline: true);
+            logger.LogInformation("loaded the certificate in Secret {Secret}", name);
+        }
+        catch (Exception invalid) when (invalid is CryptographicException or ArgumentException or NotSupportedException)
+        {
+            logger.LogWarning("ignoring Secret {Secret}: tls.crt and tls.key must be a PEM certificate and its key: "
+                + "{Reason}", name, invalid.Message);
+        }
+
+        _loaded[name] = (secret, chain);
+    }
+
+    public void Remove(ObjectName name) => _loaded.TryRemove(name, out _);
+}

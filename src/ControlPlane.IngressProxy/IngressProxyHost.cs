@@ -1,0 +1,181 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Text.Json;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+using ControlPlane.Client.Http;
+using ControlPlane.Client.Informers;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.IngressProxy;
+
+/// <summary>
+/// The ingress proxy of one node: keeps its routes, certificates and ports in sync with the API. While the API is
+/// unavailable, it serves the last known state.
+/// </summary>
+internal sealed class IngressProxyHost : IAsyncDisposable
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
+
+    // If the only known server is dead, exit: the agent passes a live one at the restart.
+    private static readonly TimeSpan FirstSyncTimeout = TimeSpan.FromSeconds(30);
+
+    private readonly ProxyPod _pod;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly IngressForwarder _forwarder;
+    private readonly IngressCertificates _certificates;
+    private readonly IngressListener _http, _https;
+    private List<Uri>? _servers;
+    private (string Http, string Https) _reported;
+
+    public IngressProxyHost(ProxyPod pod, TimeProvider time, ILogger logger)
+    {
+        (_pod, _time, _logger) = (pod, time, logger);
+        _forwarder = new(time, logger);
+        _certificates = new(logger);
+        _http = new(_forwarder.HandleAsync, null, time);
+        _https = new(_forwarder.HandleAsync, name => _certificates.Find(_forwarder.Routes.SecretsFor(name)), time);
+    }
+
+    /// <summary>Serves until canceled.</summary>
+    /// <exception cref="IOException">The API could not be read at startup.</exception>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (true) await WatchUntilCaChangesAsync(cancellationToken);
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down.
+        }
+        catch (TimeoutException)
+        {
+            throw new IOException($"cannot read the Ingresses from {_pod.Server}; the agent will restart the proxy");
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_http.DisposeAsync().AsTask(), _https.DisposeAsync().AsTask());
+        _forwarder.Dispose();
+    }
+
+    private async Task WatchUntilCaChangesAsync(CancellationToken cancellationToken)
+    {
+        var authorities = ProxyPod.ReadAuthorities();
+        using var connection = new ApiConnection(_pod.ConfigTrusting(authorities));
+        connection.LearnServers(_servers ?? []);
+        var client = new HttpResourceClient(connection);
+        await using var group = new InformerGroup(client, _time)
+        {
+            OnInterrupted = (resource, error) =>
+                _logger.LogWarning("watch of {Resource} interrupted: {Reason}", resource.Plural, error.Message),
+        };
+        var (ingresses, classes) = (group.Watch(IngressView.Resource), group.Watch(IngressClassView.Resource));
+        var (services, slices) = (group.Watch(Service.Resource), group.Watch(EndpointSlice.Resource));
+        var node = group.Watch(new ResourceKey(Node.Resource, null, _pod.NodeName));
+        var servers = group.Watch(new ResourceKey(Endpoints.Resource, "default", "kubernetes"));
+        var secrets = new Dictionary<ObjectName, Informer>();
+        await group.WhenSynced(cancellationToken)
+            .WaitAsync(_servers is null ? FirstSyncTimeout : Timeout.InfiniteTimeSpan, _time, cancellationToken);
+        while (ProxyPod.ReadAuthorities() == authorities)
+        {
+            if (await group.WaitAsync(RetryInterval, cancellationToken))
+            {
+                connection.LearnServers(_servers = ServersIn(servers));
+                var served = BuiltInIngress.Select(ingresses.Views<IngressView>(), classes.Views<IngressClassView>());
+                _forwarder.Routes = new(served, services.Views<Service>(), slices.Views<EndpointSlice>());
+                await SyncSecretsAsync(group, secrets);
+            }
+
+            if (node.Views<Node>() is not [var own]) continue;
+            var ports = (await ListenAsync(_http, own, BuiltInIngress.HttpAnnotation, "80", cancellationToken),
+                await ListenAsync(_https, own, BuiltInIngress.HttpsAnnotation, "443", cancellationToken));
+            if (ports != _reported) await ReportAsync(client, ports, cancellationToken);
+        }
+    }
+
+    private static List<Uri> ServersIn(Informer endpoints) =>
+    [
+        .. from subset in endpoints.Views<Endpoints>().SelectMany(one => one.Subsets)
+           from address in subset.Addresses
+           from port in subset.Ports
+           select new UriBuilder("https", address.Ip, port.Port).Uri,
+    ];
+
+    // Each Secret needs its own watch, because the proxy may not list Secrets.
+    private async Task SyncSecretsAsync(InformerGroup group, Dictionary<ObjectName, Informer> watches)
+    {
+        var wanted = _forwarder.Routes.Secrets;
+        foreach (var name in watches.Keys.Except(wanted).ToList())
+        {
+            await group.StopAsync(watches[name]);
+            watches.Remove(name);
+            _certificates.Remove(name);
+        }
+
+        foreach (var name in wanted)
+        {
+            if (!watches.TryGetValue(name, out var watch))
+            {
+                watches[name] = group.Watch(new ResourceKey(Secret.Resource, name.Namespace, name.Name));
+            }
+            else if (watch.Views<Secret>() is [var secret]) _certificates.Load(name, secret);
+            else if (watch.HasSynced) _certificates.Remove(name);
+        }
+    }
+
+    /// <returns>The value for the Lease's annotation.</returns>
+    private static async Task<string> ListenAsync(
+        IngressListener listener, Node node, string annotation, string defaultPort, CancellationToken cancellationToken)
+    {
+        await listener.ListenAsync(
+            node.Metadata.Annotations?.GetValueOrDefault(annotation) ?? defaultPort, cancellationToken);
+        var address = listener.Address;
+        var nodeAddress = node.Status.Addresses.FirstOrDefault(one => one.Type == "InternalIP")?.Address;
+        var isWildcard = address.Address.Equals(IPAddress.Any) || address.Address.Equals(IPAddress.IPv6Any);
+        if (isWildcard && IPAddress.TryParse(nodeAddress, out var parsed)) address = new(parsed, address.Port);
+        return $"{address} {listener.Error}".TrimEnd();
+    }
+
+    private async Task ReportAsync(
+        HttpResourceClient client, (string Http, string Https) ports, CancellationToken cancellationToken)
+    {
+        var lease = new Lease
+        {
+            Metadata = new()
+            {
+                Name = _pod.Name,
+                OwnerReferences = [new() { ApiVersion = "v1", Kind = "Pod", Name = _pod.Name, Uid = _pod.Uid }],
+                Annotations = new Dictionary<string, string>
+                {
+                    [BuiltInIngress.HttpAnnotation] = ports.Http,
+                    [BuiltInIngress.HttpsAnnotation] = ports.Https,
+                }.ToImmutableDictionary(),
+            },
+            Spec = new() { HolderIdentity = _pod.Uid },
+        };
+        try
+        {
+            await client.PatchAsync(new(Lease.Resource, BuiltInIngress.Namespace, _pod.Name), null, PatchKind.Apply,
+                JsonSerializer.SerializeToUtf8Bytes(KindJson.ToDocument(lease)),
+                new WriteQuery(BuiltInIngress.Name) { Force = true }, cancellationToken);
+            _reported = ports;
+            _logger.LogInformation("HTTP: {Http}; HTTPS: {Https}", ports.Http, ports.Https);
+        }
+        catch (Exception error) when (!cancellationToken.IsCancellationRequested)
+        {
+            _logger.LogWarning("cannot publish the proxy's addresses: {Reason}; retrying", error.Message);
+        }
+    }
+}
