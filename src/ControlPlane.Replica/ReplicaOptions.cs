@@ -134,6 +134,9 @@ public sealed record ReplicaOptions
     /// </summary>
     public TimeSpan LeaseCheckpointInterval { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>The keys that encrypt Secrets on disk. By default there are none.</summary>
+    public StoreEncryption Encryption { get; init; } = new();
+
     /// <summary>The <see cref="VersionLevel"/> that this member reports. For tests.</summary>
     internal int Level { get; init; } = VersionLevel.Current;
 

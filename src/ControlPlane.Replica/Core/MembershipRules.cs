@@ -57,7 +57,7 @@ internal static class MembershipRules
     /// Returns an equal configuration if nothing is new.
     /// </summary>
     public static Configuration WithMemberMetadata(
-        Configuration present, IReadOnlyDictionary<ReplicaId, PeerInfo> peerInfos)
+        Configuration present, IReadOnlyDictionary<ReplicaId, PeerInfo> peerInfos, bool hasEncryptionKey)
     {
         var next = Replace(present, member => peerInfos.TryGetValue(member.Id, out var peerInfo)
             ? member with
@@ -68,6 +68,7 @@ internal static class MembershipRules
             : member);
         var floor = present.Members.Min(
             member => peerInfos.TryGetValue(member.Id, out var peerInfo) ? peerInfo.Level : 0);
+        if (floor == VersionLevel.Encryption && !hasEncryptionKey) floor--;
         return floor > present.VersionFloor ? next with { VersionFloor = floor } : next;
     }
 

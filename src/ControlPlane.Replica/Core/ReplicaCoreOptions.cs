@@ -79,10 +79,17 @@ internal sealed record ReplicaCoreOptions
     /// <summary>See <see cref="ReplicaOptions.KeptBytes"/>.</summary>
     public long KeptBytes { get; init; }
 
+    /// <summary>Returns whether the version floor should rise to <see cref="VersionLevel.Encryption"/>.</summary>
+    public Func<bool> HasEncryptionKey { get; init; } = () => false;
+
+    /// <summary>Polled whenever a snapshot could start. Returns true to start one early.</summary>
+    public Func<bool> TakeSnapshotRequest { get; init; } = () => false;
+
     /// <summary>Converts a member's settings, with durations in ticks.</summary>
     public static ReplicaCoreOptions Of(ReplicaOptions options) => new()
     {
         ElectionTicks = options.ElectionTicks,
+        HasEncryptionKey = () => options.Encryption.Active is not null,
         RequestTicks = Math.Max(1, (int)(options.RequestTimeout / options.Tick)),
         SnapshotEntries = options.SnapshotEntries,
         SnapshotBytes = options.SnapshotBytes,

@@ -27,7 +27,7 @@ internal sealed class SnapshotPolicy(ReplicaCoreOptions options)
     /// </summary>
     public bool IsDue => !_isSaving
         && (
-            _appliedEntriesSince >= options.SnapshotEntries
+            options.TakeSnapshotRequest() || _appliedEntriesSince >= options.SnapshotEntries
                 || _appliedBytesSince >= Math.Max(options.SnapshotBytes, _lastSizeBytes / 2));
 
     public void OnApplied(LogIndex index, long sizeBytes)

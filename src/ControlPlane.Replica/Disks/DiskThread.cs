@@ -34,7 +34,27 @@ internal sealed class DiskThread : IDisposable
 
     public void Write(LogWrite write) => Add(new Work(write, null));
 
-    public void Compact(LogIndex newBase) => Add(new Work(null, newBase));
+    public void Compact(LogIndex newBase) => Add(new Work(null, () => CompactNow(newBase)));
+
+    /// <summary>Runs an action after the queued writes. Never completes if the thread stops first.</summary>
+    /// <exception cref="StorageFullException">The action threw it. Any other exception is fatal.</exception>
+    public Task RunAsync(Action action)
+    {
+        var completion = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Add(new Work(null, () =>
+        {
+            try
+            {
+                action();
+                completion.SetResult();
+            }
+            catch (StorageFullException full)
+            {
+                completion.SetException(full);
+            }
+        }));
+        return completion.Task;
+    }
 
     /// <summary>Stops the thread after its current write. Queued writes are discarded.</summary>
     public void Dispose()
@@ -62,7 +82,7 @@ internal sealed class DiskThread : IDisposable
                     }
                     else
                     {
-                        Compact(work);
+                        work.Action!();
                     }
                 }
                 while (TryDequeue(out work, waits: false));
@@ -130,11 +150,11 @@ internal sealed class DiskThread : IDisposable
         }
     }
 
-    private void Compact(Work work)
+    private void CompactNow(LogIndex newBase)
     {
         try
         {
-            _disk.Compact(work.NewBase!.Value);
+            _disk.Compact(newBase);
         }
         catch (StorageFullException full)
         {
@@ -144,5 +164,5 @@ internal sealed class DiskThread : IDisposable
         }
     }
 
-    private readonly record struct Work(LogWrite? Write, LogIndex? NewBase);
+    private readonly record struct Work(LogWrite? Write, Action? Action);
 }

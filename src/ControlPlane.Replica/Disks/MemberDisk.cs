@@ -18,9 +18,13 @@ namespace ControlPlane.Replica.Disks;
 /// calls it from the disk thread, and the simulator from its own.
 /// </summary>
 /// <param name="historyBytesMax">The history size limit of the states that it creates.</param>
-internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = StoreState.DefaultHistoryBytesMax)
+/// <param name="keys">If null, nothing is encrypted, and encrypted data cannot be read.</param>
+internal sealed class MemberDisk(
+    MemberStorage storage, long historyBytesMax = StoreState.DefaultHistoryBytesMax, StoreEncryption? keys = null)
 {
     private const long ReadSizeBytesMax = 4 << 20;
+
+    public DiskEncryption Encryption { get; } = new(keys ?? new());
 
     /// <summary>Recovers a member's state from disk.</summary>
     /// <param name="initial">The initial configuration of a new cluster.</param>
@@ -36,6 +40,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
             ?? (
                 new SnapshotMetadata(LogIndex.Zero, Term.Zero, initial),
                 new ReplicaState(new StoreState(historyBytesMax), new SessionTable()));
+        Encryption.Observe(mark.Configuration);
         var log = storage.Log;
         // Configurations are looked up only for entries after the snapshot, so the one at the log's base is never used.
         var start = log.PointBefore(mark.Index.Value, keptEntries, keptBytes);
@@ -47,7 +52,9 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
             {
                 entries.Add(
                     EntryCodec.DecodePayload(
-                        new Term(entry.Term), new LogIndex(entry.Index), entry.Kind, entry.Payload));
+                        new Term(entry.Term), new LogIndex(entry.Index), entry.Kind,
+                        Encryption.Open(entry.Index, entry.Payload)));
+                Encryption.Observe(entries[^1].Configuration);
                 next = entry.Index + 1;
             }
         }
@@ -66,6 +73,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
         if (write.Install is { } install)
         {
             var mark = install.Message.Snapshot;
+            Encryption.Observe(mark.Configuration);
             var state = hardState ?? storage.Log.HardState;
             storage.Log.Reset(PointOf(mark), state with { Commit = Math.Max(state.Commit, mark.Index.Value) });
             hardState = null;
@@ -77,7 +85,8 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
         {
             var entry = write.Entries[i];
             entries[i] = new LogEntry(
-                entry.Index.Value, entry.Term.Value, (byte)entry.Kind, EntryCodec.EncodePayload(entry));
+                entry.Index.Value, entry.Term.Value, (byte)entry.Kind,
+                Encryption.Seal(entry, EntryCodec.EncodePayload(entry)));
         }
 
         storage.Log.Append(hardState, entries);
@@ -95,7 +104,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
         {
             writer.Write(bytes);
             sizeBytes += bytes.Length;
-        });
+        }, keys);
         writer.Complete();
         return sizeBytes;
     }
@@ -125,7 +134,14 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
                 $"the snapshot at {reader.Info.Point} was announced as {mark.Term}/{mark.Index}");
         }
 
-        return ReadState(reader);
+        try
+        {
+            return ReadState(reader, mark);
+        }
+        catch (UnusableDataDirectoryException missingKey)
+        {
+            throw new InvalidDataException(missingKey.Message, missingKey);
+        }
     });
 
     private (SnapshotMetadata, ReplicaState)? RecoverSnapshot()
@@ -135,12 +151,13 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
             new LogIndex(info.Point.Index), new Term(info.Point.Term),
             EntryCodec.DecodeConfiguration(info.Configuration));
         using var reader = OpenSnapshot(mark);
-        return (mark, ReadState(reader));
+        return (mark, ReadState(reader, mark));
     }
 
-    private ReplicaState ReadState(SnapshotReader reader)
+    private ReplicaState ReadState(SnapshotReader reader, SnapshotMetadata mark)
     {
-        var state = SnapshotCodec.Read(reader.Read, historyBytesMax);
+        var state = SnapshotCodec.Read(
+            reader.Read, historyBytesMax, secret => Encryption.Open(secret, mark.Configuration));
         // The trailer follows the state, and is verified only by reading past it.
         return reader.Read(stackalloc byte[1]) == 0 ? state : throw new InvalidDataException("bytes follow the state");
     }

@@ -45,7 +45,7 @@ internal sealed class MemberOperations(
     /// <exception cref="StoreUnavailableException">
     /// No quorum confirmed the leader in time, or the member is stopping.
     /// </exception>
-    public async Task WriteSnapshotAsync(Stream destination, CancellationToken cancellationToken)
+    public async Task WriteSnapshotAsync(Stream destination, StoreEncryption keys, CancellationToken cancellationToken)
     {
         // After a linearizable read, the state includes every write acknowledged before it.
         await store.ReadAsync(cancellationToken);
@@ -57,7 +57,7 @@ internal sealed class MemberOperations(
 
         var image = await completion.Task.WaitAsync(cancellationToken)
             ?? throw new StoreUnavailableException("the member is stopping");
-        await SnapshotArchive.WriteAsync(image, clusterId, destination, cancellationToken);
+        await SnapshotArchive.WriteAsync(image, clusterId, keys, destination, cancellationToken);
     }
 
     private async Task<MembershipOutcome> ChangeAsync(MembershipRequest request, CancellationToken cancellationToken)

@@ -43,6 +43,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     private readonly HostIO _io;
     private readonly ReplicaCore _core;
     private readonly DiskThread _disk;
+    private readonly Reencryption _reencryption;
     private readonly PeerListener? _listener;
     private readonly PeerAllowList _allowList;
     private readonly MemberOperations _operations;
@@ -65,7 +66,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     {
         (_options, _identity, _lock, _storage) = (options, identity, directoryLock, storage);
         var self = new ReplicaId(identity.Self.MemberId);
-        var disk = new MemberDisk(storage, options.HistoryBytes);
+        var disk = new MemberDisk(storage, options.HistoryBytes, options.Encryption);
         var recovered = disk.Recover(identity.Initial, options.KeptEntries, options.KeptBytes);
         var node = recovered.ToNode(new RaftOptions
         {
@@ -75,6 +76,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
             ElectionTicks = options.ElectionTicks,
         });
         CheckVersionFloor(node.Configuration, options);
+        _reencryption = new Reencryption(options, storage, disk.Encryption);
         var own = new PeerInfo(identity.Self.Name, identity.Self.DiskId, options.Level);
         _allowList = new PeerAllowList(identity.Self, node.Configuration, new PeerDiskIds(directory));
         var connector = new PeerConnector(
@@ -87,7 +89,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         // The Unix time in seconds exceeds any member's number of starts.
         var incarnation = IncarnationFile.Increment(
             directory, identity.IsNew ? 0 : (ulong)options.TimeProvider.GetUtcNow().ToUnixTimeSeconds());
-        _core = new ReplicaCore(ReplicaCoreOptions.Of(options), node, recovered.State, incarnation, _io, own);
+        var core = ReplicaCoreOptions.Of(options) with { TakeSnapshotRequest = _reencryption.TakeSnapshotRequest };
+        _core = new ReplicaCore(core, node, recovered.State, incarnation, _io, own);
         if (options.PeerListen is not null || node.Configuration.Members.Any(member => member.Id != self))
         {
             _listener = new PeerListener(connector, ListenAddress(node), options.Logger, ServePeerAsync);
@@ -117,6 +120,9 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
     /// <summary>The minimum version level that a member's binary must support.</summary>
     public int VersionFloor => _allowList.Committed.VersionFloor;
+
+    /// <inheritdoc cref="Reencryption.KeyId"/>
+    public string? EncryptedWith => _reencryption.KeyId;
 
     /// <summary>The size of the in-memory log entries. It grows until a snapshot is saved.</summary>
     public long LogSizeBytes => _core.LogSizeBytes;
@@ -228,7 +234,13 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         _operations.MoveLeaderAsync(target, cancellationToken);
 
     public Task WriteSnapshotAsync(Stream destination, CancellationToken cancellationToken) =>
-        _operations.WriteSnapshotAsync(destination, cancellationToken);
+        _operations.WriteSnapshotAsync(destination, _options.Encryption, cancellationToken);
+
+    /// <summary>Replaces the files that the active key does not protect, if there are any. Not thread-safe.</summary>
+    /// <exception cref="IOException">The disk is full.</exception>
+    /// <exception cref="StoreUnavailableException">There is no quorum.</exception>
+    public Task ReencryptAsync(CancellationToken cancellationToken) =>
+        _reencryption.RunAsync(this, _disk, cancellationToken);
 
     /// <summary>
     /// Requests a leadership transfer. Observe <see cref="Leadership"/> for the result. Does nothing if this member is

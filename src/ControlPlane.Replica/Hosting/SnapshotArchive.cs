@@ -14,12 +14,13 @@ internal static class SnapshotArchive
 {
     /// <summary>Encodes on another thread, with backpressure from <paramref name="destination"/>.</summary>
     public static async Task WriteAsync(
-        ReplicaImage image, Guid clusterId, Stream destination, CancellationToken cancellationToken)
+        ReplicaImage image, Guid clusterId, StoreEncryption keys, Stream destination,
+        CancellationToken cancellationToken)
     {
         var pipe = new Pipe(
             new PipeOptions(
                 pauseWriterThreshold: 1 << 20, resumeWriterThreshold: 1 << 19, useSynchronizationContext: false));
-        var encoding = Task.Run(() => Encode(image, clusterId, pipe.Writer), CancellationToken.None);
+        var encoding = Task.Run(() => Encode(image, clusterId, keys, pipe.Writer), CancellationToken.None);
         try
         {
             await pipe.Reader.CopyToAsync(destination, cancellationToken);
@@ -36,7 +37,7 @@ internal static class SnapshotArchive
         await encoding;
     }
 
-    private static void Encode(ReplicaImage image, Guid clusterId, PipeWriter writer)
+    private static void Encode(ReplicaImage image, Guid clusterId, StoreEncryption keys, PipeWriter writer)
     {
         Exception? problem = null;
         try
@@ -54,7 +55,7 @@ internal static class SnapshotArchive
                 new SnapshotInfo(
                     new LogPoint(image.Mark.Index.Value, image.Mark.Term.Value),
                     new ArchiveHeader(image.Mark.Configuration, clusterId).Encode()));
-            SnapshotCodec.Write(image, encoder.Write);
+            SnapshotCodec.Write(image, encoder.Write, keys);
             encoder.End();
         }
         catch (Exception failure)

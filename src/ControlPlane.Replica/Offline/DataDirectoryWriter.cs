@@ -34,22 +34,23 @@ internal static class DataDirectoryWriter
         return state.CaptureImage(mark) with { Sessions = new SessionTable() };
     }
 
-    public static void Write(string path, MemberIdentity identity, ReplicaImage image)
+    /// <param name="keys">Null writes the values as they are, which keeps those of a snapshot encrypted.</param>
+    public static void Write(string path, MemberIdentity identity, ReplicaImage image, StoreEncryption? keys = null)
     {
         path = Path.GetFullPath(path).TrimEnd(Path.DirectorySeparatorChar);
         var temporary = path + ".new";
         if (Directory.Exists(temporary)) Directory.Delete(temporary, recursive: true);
-        Fill(temporary, identity with { DiskId = (ulong)Random.Shared.NextInt64(1, long.MaxValue) }, image);
+        Fill(temporary, identity with { DiskId = (ulong)Random.Shared.NextInt64(1, long.MaxValue) }, image, keys);
         if (Directory.Exists(path)) Directory.Delete(path);
         Directory.Move(temporary, path);
         new DiskDirectory(Path.GetDirectoryName(path)!).Sync();
     }
 
-    private static void Fill(string path, MemberIdentity identity, ReplicaImage image)
+    private static void Fill(string path, MemberIdentity identity, ReplicaImage image, StoreEncryption? keys)
     {
         var directory = new DiskDirectory(path);
         using var storage = MemberStorage.Open(directory);
-        new MemberDisk(storage).Save(image);
+        new MemberDisk(storage, keys: keys).Save(image);
         var point = new LogPoint(image.Mark.Index.Value, image.Mark.Term.Value);
         storage.Log.Reset(point, new Wal.Logs.HardState(point.Term, 0, point.Index));
         storage.Log.Sync();

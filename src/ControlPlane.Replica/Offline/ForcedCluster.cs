@@ -21,7 +21,8 @@ public static class ForcedCluster
     /// The directory does not belong to that member, is in use, or is corrupt. Nothing was changed.
     /// </exception>
     /// <exception cref="IOException">Writing failed. The old directory is intact.</exception>
-    public static ForcedReport Create(string dataDirectory, string name, string? peerAddress, DateTimeOffset now)
+    public static ForcedReport Create(
+        string dataDirectory, string name, string? peerAddress, DateTimeOffset now, StoreEncryption? keys = null)
     {
         if (!Directory.Exists(dataDirectory))
         {
@@ -31,7 +32,7 @@ public static class ForcedCluster
 
         try
         {
-            return CreateLocked(Path.GetFullPath(dataDirectory), name, peerAddress, now);
+            return CreateLocked(Path.GetFullPath(dataDirectory), name, peerAddress, now, keys);
         }
         catch (Exception rejected) when (rejected is DirectoryInUseException or DamagedException or StorageFullException
             or StorageFailedException)
@@ -40,7 +41,8 @@ public static class ForcedCluster
         }
     }
 
-    private static ForcedReport CreateLocked(string path, string name, string? peerAddress, DateTimeOffset now)
+    private static ForcedReport CreateLocked(
+        string path, string name, string? peerAddress, DateTimeOffset now, StoreEncryption? keys)
     {
         using var directoryLock = DirectoryLock.Acquire(path);
         RecoveredState recovered;
@@ -54,7 +56,7 @@ public static class ForcedCluster
                 throw new UnusableDataDirectoryException($"{path} belongs to member '{found.Name}', not to '{name}'");
             }
 
-            recovered = new MemberDisk(storage)
+            recovered = new MemberDisk(storage, keys: keys)
                 .Recover(
                     InitialConfigurationFile.Read(directory)
                         ?? Configuration.Of(
@@ -88,7 +90,7 @@ public static class ForcedCluster
         var kept = $"{path}.before-{now.UtcDateTime.ToString("yyyyMMdd-HHmmss", CultureInfo.InvariantCulture)}";
         var temporary = path + ".forced";
         if (Directory.Exists(temporary)) Directory.Delete(temporary, recursive: true);
-        DataDirectoryWriter.Write(temporary, new MemberIdentity(clusterId, id.Value, name), image);
+        DataDirectoryWriter.Write(temporary, new MemberIdentity(clusterId, id.Value, name), image, keys);
         Directory.Move(path, kept);
         Directory.Move(temporary, path);
         new DiskDirectory(Path.GetDirectoryName(path)!).Sync();

@@ -31,7 +31,11 @@ public static class SnapshotFile
             head.Configuration.VersionFloor,
             (long)point.Index, (long)point.Term, view.Revision.Value, view.CompactionFloor.Value, view.KeyCount,
             view.Leases.Count(), view.StateHash,
-            sizeBytes, Count(view));
+            sizeBytes, Count(view))
+        {
+            EncryptionKeyId = SnapshotEncryption.CoveredIn(view)
+                .Select(secret => EncryptionKey.IdIn(secret.Value.Span)).FirstOrDefault(),
+        };
     }
 
     /// <summary>

@@ -43,15 +43,22 @@ internal static class SnapshotCodec
     /// <exception cref="InvalidDataException">
     /// A part would exceed the size that members can read. The output so far is not a valid snapshot.
     /// </exception>
-    public static void Write(ReplicaImage image, Sink sink)
+    public static void Write(ReplicaImage image, Sink sink, StoreEncryption? keys = null)
     {
+        var encryption = SnapshotEncryption.For(image, keys);
+        var adjustment = new HashAdjustment();
+        foreach (var secret in encryption is null ? [] : SnapshotEncryption.CoveredIn(image.View))
+        {
+            adjustment.Replace(secret, encryption!.Seal(secret));
+        }
+
         // Use a pooled, growable buffer: a small cluster writes snapshots frequently, and their parts have similar
         // sizes.
         using var buffer = new PoolingArrayBufferWriter<byte>();
         var head = image.View.Head;
         // Below this floor, a member may run or be rolled back to a binary that reads only versions 1 and 2.
         var isVersion2 = image.Mark.Configuration.VersionFloor < VersionLevel.SnapshotVersion3 && !head.CountsOverhead;
-        WriteHead(buffer, image, head, isVersion2);
+        WriteHead(buffer, image, head, isVersion2, image.View.StateHashWith(adjustment));
         Flush(buffer, sink);
         foreach (var leases in isVersion2 ? [] : head.Leases.Chunk(LeasesPerPart))
         {
@@ -65,7 +72,7 @@ internal static class SnapshotCodec
         var sizeBytes = 0;
         foreach (var record in image.View.Range(default, null))
         {
-            records.Add(record);
+            records.Add(encryption?.Seal(record) ?? record);
             sizeBytes += record.Key.Length + record.Value.Length + 32;
             if (sizeBytes < PartSizeBytes) continue;
             WriteRecords(buffer, records);
@@ -86,7 +93,10 @@ internal static class SnapshotCodec
     /// <exception cref="InvalidDataException">
     /// The data is invalid, or does not match the recorded key count and hash.
     /// </exception>
-    public static ReplicaState Read(Source source, long historyBytesMax = StoreState.DefaultHistoryBytesMax)
+    /// <param name="openSecret">Decrypts a Secret. If null, the state has the values as they are stored.</param>
+    public static ReplicaState Read(
+        Source source, long historyBytesMax = StoreState.DefaultHistoryBytesMax,
+        Func<Record, Record>? openSecret = null)
     {
         var head = Pack.Read(
             ReadPart(source, HeadSizeBytesMax) ?? throw new InvalidDataException("the snapshot has no head"), ReadHead);
@@ -103,20 +113,29 @@ internal static class SnapshotCodec
             throw new InvalidDataException($"the snapshot holds {head.Leases.Count} leases, not {head.LeaseCount}");
         }
 
+        var adjustment = new HashAdjustment();
+        var records = Records(source).Select(stored =>
+        {
+            if (openSecret is null || !SnapshotEncryption.Covers(stored)) return stored;
+            var opened = openSecret(stored);
+            adjustment.Replace(opened, stored);
+            return opened;
+        });
         StoreState store;
         try
         {
-            store = StoreState.Restore(head.Store with { Leases = head.Leases }, Records(source), historyBytesMax);
+            store = StoreState.Restore(head.Store with { Leases = head.Leases }, records, historyBytesMax);
         }
         catch (ArgumentException contradiction)
         {
             throw new InvalidDataException(contradiction.Message, contradiction);
         }
 
-        if (store.View.KeyCount != head.KeyCount || store.View.StateHash != head.StateHash)
+        var hash = store.View.StateHashWith(adjustment);
+        if (store.View.KeyCount != head.KeyCount || hash != head.StateHash)
         {
             throw new InvalidDataException(
-                $"the snapshot holds {store.View.KeyCount} keys with hash {store.View.StateHash:x}, not " +
+                $"the snapshot holds {store.View.KeyCount} keys with hash {hash:x}, not " +
                 $"{head.KeyCount} with {head.StateHash:x}");
         }
 
@@ -173,7 +192,7 @@ internal static class SnapshotCodec
     }
 
     private static void WriteHead(
-        PoolingArrayBufferWriter<byte> buffer, ReplicaImage image, StoreHead head, bool isVersion2)
+        PoolingArrayBufferWriter<byte> buffer, ReplicaImage image, StoreHead head, bool isVersion2, ulong hash)
     {
         var writer = new MessagePackWriter(buffer);
         writer.WriteArrayHeader(isVersion2 ? 10 : 11);
@@ -196,7 +215,7 @@ internal static class SnapshotCodec
             Pack.WriteList(ref w, applied, static (ref MessagePackWriter ww, ulong number) => ww.Write(number));
         });
         writer.Write(image.View.KeyCount);
-        writer.Write(image.View.StateHash);
+        writer.Write(hash);
         writer.Flush();
     }
 

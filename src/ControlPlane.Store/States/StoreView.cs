@@ -61,6 +61,8 @@ public sealed class StoreView
     /// </summary>
     public ulong StateHash => StateHashing.OfState(_recordSum, Revision);
 
+    public ulong StateHashWith(HashAdjustment change) => StateHashing.OfState(_recordSum + change.Sum, Revision);
+
     /// <summary>The state other than records and history, as stored in a snapshot's head.</summary>
     public StoreHead Head => new(Revision, CompactionFloor)
     {

@@ -6,6 +6,7 @@ namespace ControlPlane.Wal.Logs;
 internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions options)
 {
     private readonly List<string> _spares = [];
+    private ulong _recyclesFrom;
 
     /// <summary>
     /// Returns the existing segment numbers in ascending order. Deletes incomplete segments and collects the spares.
@@ -85,7 +86,8 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         {
             segment.Dispose();
             var name = SegmentNames.Of(segment.Sequence);
-            if (_spares.Count < sparesMax && segment.Capacity == options.SegmentBytes)
+            if (_spares.Count < sparesMax && segment.Capacity == options.SegmentBytes
+                && segment.Sequence >= _recyclesFrom)
             {
                 directory.Rename(name, SegmentNames.SpareOf(segment.Sequence));
                 _spares.Add(SegmentNames.SpareOf(segment.Sequence));
@@ -103,6 +105,14 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         }
 
         directory.Sync();
+    }
+
+    /// <summary>Deletes the spares. Segments before <paramref name="sequence"/> will not become spares.</summary>
+    public void RecycleOnlyFrom(ulong sequence)
+    {
+        _recyclesFrom = sequence;
+        foreach (var spare in _spares) directory.Delete(spare);
+        _spares.Clear();
     }
 
     private void Discard(string name)

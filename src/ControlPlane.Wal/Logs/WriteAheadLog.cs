@@ -251,6 +251,32 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
+    /// <summary>
+    /// Continues in a new file and stops recycling the existing ones, whose old records would otherwise remain.
+    /// </summary>
+    /// <returns>The index with which <see cref="Purge"/> deletes the existing files.</returns>
+    /// <exception cref="StorageFullException">There is no space for another segment.</exception>
+    public ulong StartFreshSegment()
+    {
+        lock (_gate)
+        {
+            ThrowIfFailed();
+            // No two segments may start at the same position.
+            AddHardState(_content.HardState);
+            Flush();
+            _files.RecycleOnlyFrom(_segments[^1].Sequence + 1);
+            Roll(0);
+            return _content.Last.Index;
+        }
+    }
+
+    /// <summary>Like <see cref="Compact"/>, but also frees segments if the index is already compacted.</summary>
+    public void Purge(ulong index)
+    {
+        Compact(index);
+        lock (_syncGate) FreeSegments();
+    }
+
     /// <summary>Closes the files without syncing pending appends.</summary>
     public void Dispose()
     {

@@ -239,7 +239,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task The_version_floor_rises_when_all_members_support_it_and_an_older_binary_is_rejected()
     {
-        const int older = VersionLevel.Current, newer = VersionLevel.Current + 1;
+        const int older = VersionLevel.Current + 1, newer = older + 1;
         var levels = new[] { older, older, older };
         await using var group = await HostGroup.StartAsync(
             3, options => options with { Level = levels[options.Name[1] - '0'] });
