@@ -281,7 +281,7 @@ public sealed class AgentHost : IAsyncDisposable
         return options.Runtime == AgentRuntime.Oci
             ? new OciRuntime(
                 options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(_nodes[0]), sources, _journal,
-                network, options.Time, options.LogSizeMaxBytes)
+                network, options.Time, options.LogSizeMaxBytes, CreateRegistryInvoker(options))
             : new ProcessRuntime(
                 options.DataDirectory, options.HiddenDirectories, () => GetHostInfo(_nodes[0]), sources,
                 options.Time, options.LogSizeMaxBytes, CreateImageContainers(options, sources, _journal), network);
@@ -317,7 +317,7 @@ public sealed class AgentHost : IAsyncDisposable
     {
         var store = new ImageStore(options.DataDirectory, options.Time);
         store.CleanUpStaging();
-        var http = new HttpMessageInvoker(RegistryClient.CreateHandler());
+        var http = CreateRegistryInvoker(options);
         var puller = new ImagePuller(store, new(http, options.Registries, options.Time));
         var use = options.Runtime switch
         {
@@ -328,6 +328,11 @@ public sealed class AgentHost : IAsyncDisposable
         return new(new(use, new(ContainerSupport.UnsupportedReason)),
             store, new(puller, sources, journal, options.Time), journal);
     }
+
+    private static HttpMessageInvoker CreateRegistryInvoker(AgentOptions options) =>
+        new(options.Client is HttpResourceClient http
+            ? new ClusterRegistryHandler(http.Connection)
+            : RegistryClient.CreateHandler());
 
     private StreamSettings CreateStreamSettings(AgentOptions options) => new()
     {

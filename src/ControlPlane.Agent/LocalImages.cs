@@ -31,7 +31,7 @@ public sealed class LocalImages(string data, TimeProvider time)
     public async Task<IReadOnlyList<ImageSummary>> LoadAsync(
         Stream input, string source, ImageReference? name, CancellationToken cancellationToken)
     {
-        await using var file = await ArchiveInput.OpenAsync(input, _store, cancellationToken);
+        await using var file = await ArchiveInput.OpenAsync(input, _store.CreateTemporaryFile, cancellationToken);
         return await LoadAsync(new ImageArchive(source, file), name, cancellationToken);
     }
 

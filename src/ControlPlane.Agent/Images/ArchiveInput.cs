@@ -10,11 +10,12 @@ internal static class ArchiveInput
 {
     /// <param name="input">Ownership passes to this method.</param>
     /// <exception cref="InvalidDataException">The input cannot be decompressed.</exception>
-    public static async Task<FileStream> OpenAsync(Stream input, ImageStore store, CancellationToken cancellationToken)
+    public static async Task<FileStream> OpenAsync(
+        Stream input, Func<FileStream> newFile, CancellationToken cancellationToken)
     {
         if (input is not FileStream { CanSeek: true } file)
         {
-            await using (input) file = await SpoolAsync(input, store, cancellationToken);
+            await using (input) file = await SpoolAsync(input, newFile, cancellationToken);
         }
 
         // .NET supports neither format, so run the external tool, as Docker does for xz.
@@ -28,14 +29,15 @@ internal static class ArchiveInput
         if (plain == file && tool is null) return file;
         await using (plain)
         {
-            return tool is null ? await SpoolAsync(plain, store, cancellationToken)
-                : await DecompressWithAsync(tool, file, store, cancellationToken);
+            return tool is null ? await SpoolAsync(plain, newFile, cancellationToken)
+                : await DecompressWithAsync(tool, file, newFile, cancellationToken);
         }
     }
 
-    private static async Task<FileStream> SpoolAsync(Stream from, ImageStore store, CancellationToken cancellationToken)
+    private static async Task<FileStream> SpoolAsync(
+        Stream from, Func<FileStream> newFile, CancellationToken cancellationToken)
     {
-        var file = store.CreateTemporaryFile();
+        var file = newFile();
         try
         {
             var buffer = new byte[1 << 17];
@@ -55,7 +57,7 @@ internal static class ArchiveInput
     }
 
     private static async Task<FileStream> DecompressWithAsync(
-        string tool, FileStream packed, ImageStore store, CancellationToken cancellationToken)
+        string tool, FileStream packed, Func<FileStream> newFile, CancellationToken cancellationToken)
     {
         using var process = Start(tool);
         var errors = process.StandardError.ReadToEndAsync(cancellationToken);
@@ -66,7 +68,7 @@ internal static class ArchiveInput
         }, cancellationToken);
         try
         {
-            var file = await SpoolAsync(process.StandardOutput.BaseStream, store, cancellationToken);
+            var file = await SpoolAsync(process.StandardOutput.BaseStream, newFile, cancellationToken);
             await process.WaitForExitAsync(CancellationToken.None);
             if (process.ExitCode == 0) return file;
             await file.DisposeAsync();

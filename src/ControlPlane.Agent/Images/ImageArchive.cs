@@ -57,12 +57,8 @@ internal sealed class ImageArchive
     public async Task<IReadOnlyList<StoredImage>> LoadAsync(
         ImageStore store, ImageReference? name, CancellationToken cancellationToken)
     {
-        var found = Has("manifest.json") ? ReadDockerArchive() : Has("index.json") ? await ReadOciLayoutAsync()
-            : throw new InvalidDataException(
-                $"{_path} is neither a `docker save` archive nor an OCI layout: it has no manifest.json or "
-                    + "index.json");
         var loaded = new List<StoredImage>();
-        foreach (var image in found)
+        foreach (var image in await ListAsync())
         {
             var names = image.Names.IsEmpty && name is not null ? [name] : image.Names;
             if (names.IsEmpty) throw new InvalidDataException($"an image in {_path} has no name: set one with --name");
@@ -83,6 +79,13 @@ internal sealed class ImageArchive
 
         return loaded;
     }
+
+    /// <exception cref="InvalidDataException">The archive contains no images or is corrupt.</exception>
+    public async Task<IEnumerable<ArchivedImage>> ListAsync() =>
+        Has("manifest.json") ? ReadDockerArchive()
+        : Has("index.json") ? await ReadOciLayoutAsync()
+        : throw new InvalidDataException(
+            $"{_path} is neither a `docker save` archive nor an OCI layout: it has no manifest.json or index.json");
 
     private IEnumerable<ArchivedImage> ReadDockerArchive() =>
         ImageJson.Read(Read("manifest.json"), ImageJson.Default.ImmutableArraySavedImage, "list").Select(
@@ -142,7 +145,7 @@ internal sealed class ImageArchive
         return content.Length;
     }
 
-    private byte[] Read(string name)
+    public byte[] Read(string name)
     {
         using var content = Open(name);
         if (content.Length > DocumentSizeMaxBytes) throw new InvalidDataException($"{name} in {_path} is too large");
@@ -151,7 +154,7 @@ internal sealed class ImageArchive
         return bytes;
     }
 
-    private Stream Open(string name)
+    public Stream Open(string name)
     {
         if (_entries is null)
         {
@@ -170,7 +173,7 @@ internal sealed class ImageArchive
 
     /// <param name="Digest">Null if the archive has no image manifest.</param>
     /// <param name="Config">A path in the archive, like each of the layers.</param>
-    private sealed record ArchivedImage(ImmutableArray<ImageReference> Names, ContentDigest? Digest, string Config,
+    public sealed record ArchivedImage(ImmutableArray<ImageReference> Names, ContentDigest? Digest, string Config,
         ImmutableArray<string> Layers);
 
     private readonly record struct FileRange(long At, long SizeBytes);

@@ -16,6 +16,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.FlowControl;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
+using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Leases;
@@ -108,6 +109,7 @@ public static class KindTable
         new("certificates.k8s.io/v1/certificatesigningrequests", null, new CertificateSigningRequestRules(),
             "approval", "status"),
         new("controlplane.dev/v1/frameworks", typeof(Framework), new FrameworkRules(), "status"),
+        new("controlplane.dev/v1/imagetags", typeof(ImageTag), new ImageTagRules()),
         new("controlplane.dev/v1/offers", typeof(Offer), new OfferRules(), OfferResponse.Subresource),
         new("controlplane.dev/v1/queues", typeof(Queue), new QueueRules(), "status"),
         new("controlplane.dev/v1/workflowruns", typeof(WorkflowRun), new WorkflowRunRules(), "status"),

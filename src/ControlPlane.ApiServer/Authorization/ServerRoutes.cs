@@ -31,10 +31,14 @@ internal static class ServerRoutes
     private static readonly Policy Users = new(
         "users, not for agents or join tokens", caller => Authenticated.Admits(caller) && !Joining.Admits(caller));
 
+    /// <summary>Whether a path belongs to the image registry, which authorizes each repository itself.</summary>
+    public static bool IsRegistry(ReadOnlySpan<char> path) => path is "/v2" || path.StartsWith("/v2/");
+
     /// <summary>Returns the policy of a non-resource request, or null if roles decide.</summary>
     public static Policy? Find(in AccessRequest request)
     {
         if (request.Path.StartsWith("/hubs/", StringComparison.Ordinal)) return Authenticated;
+        if (IsRegistry(request.Path)) return Authenticated;
         // ASP.NET Core compares paths case-insensitively.
         if (!request.Path.StartsWith("/controlplane/", StringComparison.OrdinalIgnoreCase)) return null;
         return request.Path switch

@@ -15,6 +15,7 @@ using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Identities;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.ApiServer.Limits;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Logs;
@@ -50,6 +51,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private readonly Task _bootstrap;
     private readonly Task _revocations;
     private readonly Task _availability;
+    private readonly Task _imageSync;
     private readonly ExecEndpoint _exec;
     private readonly Authenticator _authenticator;
     private bool _isStopped;
@@ -63,7 +65,8 @@ public sealed class ApiServerHost : IAsyncDisposable
         AgentSessions sessions,
         IdentityServices identities,
         Aggregator aggregator,
-        IReadOnlyList<Uri> addresses)
+        IReadOnlyList<Uri> addresses,
+        ImageRegistry? images)
     {
         _app = app;
         _pipeline = pipeline;
@@ -77,9 +80,13 @@ public sealed class ApiServerHost : IAsyncDisposable
         (Tokens, Revocations) = (identities.Issuer, identities.Revocations);
         _revocations = Revocations.RunAsync(stopping.Token);
         _availability = aggregator.Monitor.RunAsync(bootstrap, stopping.Token);
+        (Images, _imageSync) = (images, images?.RunAsync(stopping.Token) ?? Task.CompletedTask);
     }
 
     public TokenIssuer Tokens { get; }
+
+    /// <summary>Null without <see cref="ApiServerOptions.Images"/>.</summary>
+    public ImageRegistry? Images { get; }
 
     public Revocations Revocations { get; }
 
@@ -150,7 +157,11 @@ public sealed class ApiServerHost : IAsyncDisposable
                     KeepAliveInterval = TimeSpan.FromSeconds(15),
                     KeepAliveTimeout = TimeSpan.FromSeconds(15),
                 });
+            var images = options.Images is null ? null
+                : new ImageRegistry(options.Images, pipeline, logging.CreateLogger<ImageRegistry>(), stopping.Token);
+            app.Use(RegistryRouter.AdaptCredentialsAsync);
             app.Use((http, next) => middleware.InvokeAsync(http, _ => next(http)));
+            if (images is not null) app.Use(images.Router.InvokeAsync);
             app.Use(
                 (http, next) => AgentStreamEndpoint.Serves(http.Request.Path) ? agents.ServeAsync(http)
                     : AgentSessions.Serves(http.Request.Path) ? sessions.ServeAsync(http) : next(http));
@@ -170,7 +181,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
                 app, pipeline, stopping, RunBootstrapAsync(bootstrap, stopping.Token), logs, sessions, identities,
-                aggregator, addresses);
+                aggregator, addresses, images);
         }
         catch
         {
@@ -227,6 +238,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         await _bootstrap;
         await _revocations;
         await _availability;
+        await _imageSync;
         // A pooled connection to a pod is an open request of its agent, which would delay the drain.
         Backends.CloseConnections();
         await _app.StopAsync(cancellationToken);

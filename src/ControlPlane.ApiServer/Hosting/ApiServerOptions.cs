@@ -7,6 +7,7 @@ using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Formats;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
@@ -97,6 +98,9 @@ public sealed record ApiServerOptions
     /// Handles agent heartbeats; called on any thread. If it returns null, the agent renews its Lease instead.
     /// </summary>
     public Func<NodeBeat, BeatAnswer?>? OnHeartbeat { get; init; }
+
+    /// <summary>Null disables the image registry.</summary>
+    public ImageRegistryOptions? Images { get; init; }
 
     public ResourceRegistry Registry { get; init; } = KindTable.Served;
 

@@ -4,6 +4,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Http;
@@ -46,6 +47,12 @@ internal sealed class RequestRouter(
         {
             origins.RequireAllowedOrigin(http);
             return reports.ServeAsync(http, caller);
+        }
+
+        if (ServerRoutes.IsRegistry(info.Path))
+        {
+            origins.RequireAllowedOrigin(http);
+            return next(http);
         }
 
         origins.Require(http, info.Path);

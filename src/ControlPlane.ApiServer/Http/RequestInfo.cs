@@ -44,7 +44,8 @@ internal sealed class RequestInfo
     /// <summary>Whether the request is a stream, which has no timeout and takes no seat.</summary>
     public bool IsLongRunning => IsResource
         ? Verb == "watch" || Subresource is "log" or "exec" or "attach" or "portforward" or "proxy"
-        : Path.StartsWith("/hubs/", StringComparison.Ordinal) || (Path == ServerRoutes.PluginReviews && Verb == "get");
+        : Path.StartsWith("/hubs/", StringComparison.Ordinal) || (Path == ServerRoutes.PluginReviews && Verb == "get")
+            || ServerRoutes.IsRegistry(Path);
 
     /// <summary>The attributes to authorize.</summary>
     public AccessRequest Access { get; private set; }

@@ -25,6 +25,7 @@ internal static class AdmissionPlugins
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new PluginSecretAdmission(),
         new OfferAdmission(),
+        new ImageTagAdmission(),
 
         // After the built-in checks, and before anything is allocated or charged.
         new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
@@ -11,26 +12,29 @@ internal static class ProgressIndicator
     /// Awaits the work. After a second, prints a progress line. On a terminal, the line shows the elapsed time and is
     /// erased when the work completes.
     /// </summary>
-    public static async Task<T> ShowAsync<T>(Terminal terminal, string what, Task<T> work, TimeProvider? time = null)
+    /// <param name="bytes">Polled for a progress bar. A total of 0 means that it is unknown.</param>
+    public static async Task<T> ShowAsync<T>(Terminal terminal, string what, Task<T> work, TimeProvider? time = null,
+        Func<(long Done, long Total)>? bytes = null)
     {
         time ??= TimeProvider.System;
         var started = time.GetTimestamp();
-        var hasPrinted = false;
-        while (await Task.WhenAny(work, Task.Delay(Interval, time)) != work)
+        var width = 0;
+        for (var tick = 0; await Task.WhenAny(work, Task.Delay(Interval, time)) != work; tick++)
         {
+            var line = $"{what} {(bytes?.Invoke() is ( > 0 and var done, var total) ? BarOf(done, total) : "...")}";
             if (terminal.IsErrorInteractive)
             {
-                terminal.Error.Write($"\r{what} ... {time.GetElapsedTime(started).TotalSeconds:F0} s ");
+                line = $"{line} {time.GetElapsedTime(started).TotalSeconds:F0} s ".PadRight(width);
+                width = Math.Min(line.Length, terminal.Width - 1);
+                terminal.Error.Write($"\r{line[..width]}");
             }
-            else if (!hasPrinted) terminal.Error.WriteLine($"{what} ...");
-            hasPrinted = true;
+            else if (tick == 0 || (bytes is not null && tick % 10 == 0)) terminal.Error.WriteLine(line);
         }
 
-        if (hasPrinted && terminal.IsErrorInteractive)
-        {
-            terminal.Error.Write($"\r{new string(' ', Math.Min(what.Length + 16, terminal.Width - 1))}\r");
-        }
-
+        if (width > 0) terminal.Error.Write($"\r{new string(' ', width)}\r");
         return await work;
     }
+
+    private static string BarOf(long done, long total) => total < done ? ByteSize.Format(done)
+        : $"[{new string('#', (int)(20 * done / total)),-20}] {ByteSize.Format(done)} of {ByteSize.Format(total)}";
 }

@@ -4,6 +4,7 @@ using ControlPlane.Agent;
 using ControlPlane.Agent.Images;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Deploy;
 
 namespace ControlPlane.Hosting;
 
@@ -20,9 +21,9 @@ internal static class ImageCommand
             Description = "Data directory of `agent` or `dev` (default: their default in the current directory).",
             HelpName = "DIR",
         };
-        var command = new Command("image", "Manage the images of the agent on this host.")
+        var command = new Command("image", "Push images to the cluster, and manage those of this host's agent.")
         {
-            Load(terminal, data), List(terminal, data), Prune(terminal, data),
+            Load(terminal, data), List(terminal, data), Prune(terminal, data), ImagePushCommand.Create(terminal),
         };
         return command;
     }

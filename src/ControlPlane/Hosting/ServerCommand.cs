@@ -70,7 +70,9 @@ internal static class ServerCommand
             Etcd = EtcdSettings.Of(
                 given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix],
                 given[ServerFlags.EtcdCaFile], given[ServerFlags.EtcdCertFile], given[ServerFlags.EtcdKeyFile]),
-            QuotaBytes = given[ServerFlags.Quota] is { } quota ? Bytes(quota) : null,
+            QuotaBytes = Bytes(given, ServerFlags.Quota),
+            RegistryQuotaBytes = Bytes(given, ServerFlags.RegistryQuota),
+            RegistryNamespaceQuotaBytes = Bytes(given, ServerFlags.RegistryNamespaceQuota),
             PeerAdvertise = given[ServerFlags.PeerAdvertise],
             SnapshotEntries = Count(given, ServerFlags.SnapshotEntries),
             NodeLoss = NodeLossSettings.Of(given),
@@ -127,11 +129,12 @@ internal static class ServerCommand
         throw new UsageException($"{setting.Flag}: \"{text}\" is not a positive integer");
     }
 
-    private static long Bytes(string text)
+    private static long? Bytes(Settings given, Setting setting)
     {
+        if (given[setting] is not { } text) return null;
         if (Quantity.TryParse(text, out var quantity) && quantity.Value > 0) return quantity.Value;
-        throw new UsageException(
-            $"--quota: \"{text}\" is not a positive number of bytes; use a value such as 4Gi, 500Mi or 8000000000");
+        throw new UsageException($"{setting.Flag}: \"{text}\" is not a positive number of bytes; "
+            + "use a value such as 4Gi, 500Mi or 8000000000");
     }
 
     private static IReadOnlyList<PeerAddress>? Members(Settings given, Setting setting)

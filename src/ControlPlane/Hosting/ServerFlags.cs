@@ -81,6 +81,12 @@ internal static class ServerFlags
         "Maximum total size of all keys and values, such as 4Gi. The leader's value applies to all servers "
             + "(initially 2Gi).");
 
+    public static readonly Setting RegistryQuota = Table.Add(
+        "registry-quota", "BYTES", "Maximum size of the image registry on this server's disk (default 10Gi).");
+
+    public static readonly Setting RegistryNamespaceQuota = Table.Add(
+        "registry-namespace-quota", "BYTES", "Maximum size of each namespace's images (default: no limit).");
+
     public static readonly Setting History = Table.Add(
         "history", "DURATION", "Retention of old revisions for watches and lists (default 10m).");
 

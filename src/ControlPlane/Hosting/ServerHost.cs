@@ -2,6 +2,7 @@ using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
@@ -230,6 +231,16 @@ internal sealed class ServerHost : IAsyncDisposable
                 OnHeartbeat = heartbeats.OnHeartbeat,
                 AllowedOrigins = settings.AllowedOrigins,
                 Yaml = new YamlCodec(),
+                Images = new(Path.Combine(settings.DataDirectory, "registry"))
+                {
+                    QuotaBytes = settings.RegistryQuotaBytes ?? ImageRegistryOptions.DefaultQuotaBytes,
+                    NamespaceQuotaBytes = settings.RegistryNamespaceQuotaBytes,
+                    PeerTls = () => new()
+                    {
+                        ClientCertificateContext = identity.Certificate.Context,
+                        CertificateChainPolicy = Trust.Only([identity.Authority]),
+                    },
+                },
                 AdvertisedAddress = settings.Advertise,
                 Logging = log,
             }, store, cancellationToken);

@@ -58,6 +58,12 @@ internal sealed record ServerSettings(
     /// <summary>See <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
     public long? QuotaBytes { get; init; }
 
+    /// <summary>The limit on the image registry's size, or null for the default.</summary>
+    public long? RegistryQuotaBytes { get; init; }
+
+    /// <summary>The limit on the size of each namespace's images, or null for none.</summary>
+    public long? RegistryNamespaceQuotaBytes { get; init; }
+
     /// <summary>The retention of old revisions, or null for the default.</summary>
     public TimeSpan? HistoryDuration { get; init; }
 

@@ -18,17 +18,25 @@ internal static class Decompression
         return head;
     }
 
+    /// <summary>Returns the media type suffix of a seekable stream's compression, or "" for none.</summary>
+    public static string SuffixOf(Stream stream) => Peek(stream) switch
+    {
+        [0x1f, 0x8b, ..] => "+gzip",
+
+        // The second form is a skippable frame, which may come first.
+        [0x28, 0xb5, 0x2f, 0xfd, ..] or [>= 0x50 and <= 0x5f, 0x2a, 0x4d, 0x18, ..] => "+zstd",
+        _ => "",
+    };
+
     /// <param name="packed">A seekable stream, which the result takes ownership of.</param>
     /// <returns><paramref name="packed"/> itself if it is not compressed.</returns>
     public static Stream Open(Stream packed)
     {
-        switch (Peek(packed))
+        switch (SuffixOf(packed))
         {
-            case [0x1f, 0x8b, ..]:
+            case "+gzip":
                 return new GZipStream(packed, CompressionMode.Decompress);
-
-            // The second form is a skippable frame, which may come first.
-            case [0x28, 0xb5, 0x2f, 0xfd, ..] or [>= 0x50 and <= 0x5f, 0x2a, 0x4d, 0x18, ..]:
+            case "+zstd":
                 var zstd = new ZstdSharp.DecompressionStream(packed, leaveOpen: false);
                 zstd.SetParameter(ZSTD_dParameter.ZSTD_d_windowLogMax, ZstdWindowLogMax);
                 return zstd;

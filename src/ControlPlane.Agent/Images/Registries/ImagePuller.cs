@@ -7,8 +7,6 @@ namespace ControlPlane.Agent.Images.Registries;
 /// </summary>
 internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : IImageSource
 {
-    private const int ConfigSizeMaxBytes = 32 << 20;
-
     // Bounds the cache to 16 MiB. Real manifests are a few kilobytes.
     private const int CachedManifestsMax = 256;
     private const int CachedManifestSizeMaxBytes = 64 << 10;
@@ -89,7 +87,7 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
 
         var manifest = await top.ResolveAsync(ImagePlatform.OfHost,
             async listed => (await ReadAsync(listed.Content.ToString(), listed.Content)).Manifest);
-        var config = await ReadConfigAsync(repository, manifest.RequireConfig(), cancellationToken);
+        var config = ImageConfig.Parse(await repository.ReadConfigAsync(manifest.RequireConfig(), cancellationToken));
         if (config.Layers.Count() != manifest.Layers.Length)
         {
             throw new InvalidDataException($"{name} is corrupt: manifest and config layers differ");
@@ -98,20 +96,6 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
         progress.Expect(store.MissingLayers(config).Sum(index => manifest.Layers[index].Size));
         return await store.AddAsync(name, digest, config, manifest.Layers.Sum(layer => layer.Size),
             (index, stop) => DownloadAsync(repository, manifest.Layers[index], stop), cancellationToken);
-    }
-
-    private static async Task<ImageConfig> ReadConfigAsync(
-        RepositoryClient repository, ContentDescriptor config, CancellationToken cancellationToken)
-    {
-        if (config.Size > ConfigSizeMaxBytes)
-        {
-            throw new InvalidDataException(
-                $"the image's configuration is {config.Size} bytes; the limit is {ConfigSizeMaxBytes}");
-        }
-
-        using var bytes = new MemoryStream();
-        await repository.DownloadAsync(config, bytes, cancellationToken);
-        return ImageConfig.Parse(bytes.ToArray());
     }
 
     private async Task<Stream> DownloadAsync(

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Images.Registries;
@@ -126,7 +127,12 @@ internal sealed class PodImages(
     {
         try
         {
-            return ImageReference.Parse(text);
+            // Checked here, because this node may have cached the image for a pod of its own namespace.
+            var (name, own) = (ImageReference.Parse(text), $"{pod.Metadata.Namespace}/");
+            return name.Registry != ImageTag.RegistryHost || name.Repository.StartsWith(own, StringComparison.Ordinal)
+                ? name
+                : throw new FormatException($"the image \"{text}\" is not in the pod's namespace; push it to "
+                    + $"{ImageTag.RegistryHost}/{own}NAME");
         }
         catch (FormatException wrong)
         {

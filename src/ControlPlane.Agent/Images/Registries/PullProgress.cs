@@ -9,6 +9,8 @@ internal sealed class PullProgress
     private long _receivedBytes;
     private volatile string? _retrying;
 
+    public long ReceivedBytes => Volatile.Read(ref _receivedBytes);
+
     /// <summary>Resets the progress and sets the total number of bytes to download.</summary>
     public void Expect(long sizeBytes)
     {

@@ -10,6 +10,9 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
     private readonly RegistryTransport _transport = new(http, time);
     private readonly ConcurrentDictionary<(Uri Repository, RegistryLogin? Login), RegistryToken> _tokens = new();
 
+    /// <summary>The file that logins come from, for error messages. Null stands for a pod's pull secrets.</summary>
+    public string? LoginFile { get; init; }
+
     public static SocketsHttpHandler CreateHandler() => new()
     {
         AllowAutoRedirect = false,
@@ -29,6 +32,17 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
         }
 
         return [.. addresses.Of(image.Registry).Select(endpoint => new RepositoryClient(
-            _transport, new(_transport, endpoint, image, login, _tokens, time), image, progress, time))];
+            _transport, NewSession(endpoint, image, login, "pull"), image, progress, time))];
     }
+
+    /// <summary>Returns a session with the registry itself, never with a mirror.</summary>
+    public RepositorySession OpenForPush(ImageReference image, RegistryLogin? login)
+    {
+        var endpoints = addresses.Of(image.Registry).Concat(RegistryAddresses.Default.Of(image.Registry));
+        return NewSession(endpoints.First(endpoint => !endpoint.IsMirror), image, login, "pull,push");
+    }
+
+    private RepositorySession NewSession(
+        RegistryEndpoint endpoint, ImageReference image, RegistryLogin? login, string actions) =>
+        new(_transport, endpoint, image, login, _tokens, time) { Actions = actions, LoginFile = LoginFile };
 }

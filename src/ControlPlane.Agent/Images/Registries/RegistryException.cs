@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace ControlPlane.Agent.Images.Registries;
 
 internal enum RegistryFailure
@@ -18,6 +20,9 @@ internal sealed class RegistryException(
     : Exception(message, inner)
 {
     public RegistryFailure Failure => failure;
+
+    /// <summary>The status code, if the registry responded.</summary>
+    public HttpStatusCode? Status { get; init; }
 
     /// <summary>The response's <c>Retry-After</c>, if any.</summary>
     public TimeSpan? RetryAfter { get; init; }

@@ -17,6 +17,9 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
     private const int RedirectsMax = 10;
     private const int DocumentSizeMaxBytes = 4 << 20;
 
+    // After the last byte of an upload, a registry verifies and replicates it.
+    private static readonly TimeSpan CommitTimeout = TimeSpan.FromMinutes(10);
+
     private static readonly ProductInfoHeaderValue UserAgent =
         new("controlplane", typeof(RegistryTransport).Assembly.GetName().Version?.ToString(3));
 
@@ -39,7 +42,8 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
             request.Headers.UserAgent.Add(UserAgent);
             if (OriginOf(target) == OriginOf(url)) request.Headers.Authorization = authorization;
             prepare?.Invoke(request);
-            var response = await GuardAsync(target, limit => http.SendAsync(request, limit), cancellationToken);
+            var response = await GuardAsync(
+                target, limit => http.SendAsync(request, limit), cancellationToken, request.Content as UploadContent);
             response.RequestMessage ??= request;
             if ((int)response.StatusCode is not (301 or 302 or 303 or 307 or 308)
                 || response.Headers.Location is not { } location)
@@ -97,10 +101,11 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
     public static bool IsTransient(HttpStatusCode status) => (int)status is 408 or 429 or (>= 500 and not 501);
 
     private async Task<T> GuardAsync<T>(
-        Uri url, Func<CancellationToken, Task<T>> wait, CancellationToken cancellationToken)
+        Uri url, Func<CancellationToken, Task<T>> wait, CancellationToken cancellationToken, UploadContent? body = null)
     {
         using var idle = new CancellationTokenSource(IdleTimeout, time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, idle.Token);
+        body?.OnProgress += sent => idle.CancelAfter(sent == body.Headers.ContentLength ? CommitTimeout : IdleTimeout);
         try
         {
             return await wait(limit.Token);

@@ -13,6 +13,8 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
     // An attempt that makes progress resets the count.
     private const int AttemptsMax = 5;
 
+    private const int ConfigSizeMaxBytes = 32 << 20;
+
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(500);
 
     // A longer Retry-After fails the pull, so that the pod's status shows why it is waiting.
@@ -82,6 +84,19 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
         var found = ContentDigest.Of(hash);
         if (found != blob.Content) throw new RegistryException($"{blob.Digest} is corrupt: got {found}");
         target.Position = 0;
+    }
+
+    public async Task<byte[]> ReadConfigAsync(ContentDescriptor config, CancellationToken cancellationToken)
+    {
+        if (config.Size > ConfigSizeMaxBytes)
+        {
+            throw new InvalidDataException(
+                $"the image's configuration is {config.Size} bytes; the limit is {ConfigSizeMaxBytes}");
+        }
+
+        using var bytes = new MemoryStream();
+        await DownloadAsync(config, bytes, cancellationToken);
+        return bytes.ToArray();
     }
 
     /// <param name="source">A fallback URL, or null for the registry.</param>

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Images.Registries;
@@ -21,15 +22,33 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
 
     private readonly Uri _repository = new($"{endpoint.ApiRoot.AbsoluteUri}{image.Repository}/");
 
+    /// <summary>The actions in the scope of a token.</summary>
+    public required string Actions { get; init; }
+
+    /// <inheritdoc cref="RegistryClient.LoginFile"/>
+    public string? LoginFile { get; init; }
+
     /// <summary>Sends a request, and repeats it with a new token if challenged.</summary>
     /// <param name="path">The path within the repository, such as <c>manifests/latest</c>.</param>
     /// <returns>A successful response.</returns>
     /// <exception cref="RegistryException">The request failed.</exception>
-    public async Task<HttpResponseMessage> SendAsync(
+    public Task<HttpResponseMessage> SendAsync(
         HttpMethod method, string path, Action<HttpRequestMessage> prepare, CancellationToken cancellationToken)
     {
         var query = endpoint.IsMirror ? $"?ns={Uri.EscapeDataString(image.Registry)}" : "";
-        var url = new Uri($"{_repository.AbsoluteUri}{path}{query}");
+        return SendAsync(method, new Uri($"{_repository.AbsoluteUri}{path}{query}"), prepare, cancellationToken);
+    }
+
+    /// <summary>Sends a request to a URL that the registry supplied. Another origin gets no credentials.</summary>
+    public async Task<HttpResponseMessage> SendAsync(
+        HttpMethod method, Uri url, Action<HttpRequestMessage> prepare, CancellationToken cancellationToken)
+    {
+        if (RegistryTransport.OriginOf(url) != RegistryTransport.OriginOf(_repository))
+        {
+            return await EnsureSuccessAsync(
+                await transport.SendAsync(method, url, null, prepare, cancellationToken), cancellationToken);
+        }
+
         var token = tokens.TryGetValue((_repository, login), out var cached) && time.GetUtcNow() < cached.ExpiresAt
             ? cached : null;
         var response = await transport.SendAsync(method, url, token?.Header, prepare, cancellationToken);
@@ -85,7 +104,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
 
         var service = challenge.GetValueOrDefault("service", "");
         var scopes = challenge.GetValueOrDefault("scope", "").Split(' ', StringSplitOptions.RemoveEmptyEntries)
-            .Union([$"repository:{endpoint.RepositoryPrefix}{image.Repository}:pull"]).ToList();
+            .Union([$"repository:{endpoint.RepositoryPrefix}{image.Repository}:{Actions}"]).ToList();
         using var response = await EnsureSuccessAsync(
             await RequestTokenAsync(realm, service, scopes, cancellationToken), cancellationToken);
         var document = ParseObject(await transport.ReadDocumentAsync(response, cancellationToken));
@@ -141,7 +160,10 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         var what = $"{image}: {(int)response.StatusCode} {detail ?? response.ReasonPhrase}";
         var message = response.StatusCode switch
         {
+            _ when image.Registry == ImageTag.RegistryHost => what,
             HttpStatusCode.NotFound => $"{what}: not found",
+            HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden when LoginFile is not null =>
+                $"{what}: the repository does not exist, or requires a valid login in {LoginFile}",
             HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden when login is null =>
                 $"{what}: the repository does not exist, or requires a login: add a Secret to imagePullSecrets",
             HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden =>
@@ -152,6 +174,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         return new(endpoint.IsMirror ? $"{message} (from {endpoint.ApiRoot})" : message,
             RegistryTransport.IsTransient(response.StatusCode) ? RegistryFailure.Transient : RegistryFailure.Rejected)
         {
+            Status = response.StatusCode,
             RetryAfter = response.Headers.RetryAfter?.Delta ?? response.Headers.RetryAfter?.Date - time.GetUtcNow(),
         };
     }

@@ -41,14 +41,14 @@ internal sealed class OciRuntime : IHostRuntime
     /// <param name="network">Disposed by the runtime.</param>
     public OciRuntime(string? socket, string data, Func<HostInfo> node, ISourceReader sources,
         IPodEventRecorder journal,
-        HostNetworking network, TimeProvider time, long logSizeMaxBytes)
+        HostNetworking network, TimeProvider time, long logSizeMaxBytes, HttpMessageInvoker registries)
     {
         (_data, _node, _network, _time) = (Path.GetFullPath(data), node, network, time);
         _cri = new(socket ?? "/run/containerd/containerd.sock");
         _configs = new(_data);
         _sandboxes = new(_cri, _configs, _data);
         _runs = new(_cri, _configs, new(time, logSizeMaxBytes), time);
-        _images = new(_cri, sources, journal, time);
+        _images = new(new ClusterRegistryRelay(_cri, registries), sources, journal, time);
         _dependencies = new(_data, sources);
         Access = new CriContainerAccess(
             _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));

@@ -71,6 +71,16 @@ public sealed class PodImagesTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_cached_image_of_the_cluster_registry_is_only_for_its_own_namespace()
+    {
+        _registry.Add("shop/web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", ""))]));
+        var pod = Pod("IfNotPresent", "controlplane.internal/shop/web:1");
+        await _images.FindAsync(pod with { Metadata = pod.Metadata with { Namespace = "shop" } }, 0);
+        var rejection = await RejectionAsync(pod with { Metadata = pod.Metadata with { Namespace = "sho" } });
+        Assert.Contains("is not in the pod's namespace", rejection.Message);
+    }
+
+    [Fact]
     public async Task An_invalid_image_name_is_reported() =>
         Assert.Equal("InvalidImageName", (await RejectionAsync(Pod("Always", "Not A Name"))).Reason);
 

@@ -1,0 +1,45 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Api.Kinds.ImageTags;
+
+/// <summary>An image in the cluster's registry. It protects the image's blobs from GC (ADR 104).</summary>
+public sealed record ImageTag : IResource<ImageTag>
+{
+    /// <summary>The registry's host in image names. It is never resolved: clients connect to a server.</summary>
+    public const string RegistryHost = "controlplane.internal";
+
+    public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "imagetags");
+
+    public static JsonTypeInfo<ImageTag> TypeInfo { get; } = KindJson.TypeInfo<ImageTag>(new ImageTagJson());
+
+    public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
+
+    public ImageTagSpec Spec { get; init => field = value ?? new(); } = new();
+}
+
+public sealed record ImageTagSpec
+{
+    /// <summary>The repository without the namespace.</summary>
+    public string Repository { get; init => field = value ?? ""; } = "";
+
+    /// <summary>Null if the image was pushed by digest, or its tag has moved to another image.</summary>
+    public string? Tag { get; init; }
+
+    /// <summary>The digest of the manifest or index.</summary>
+    public string Digest { get; init => field = value ?? ""; } = "";
+
+    /// <summary>The digests of all of the image's manifests, configurations and layers.</summary>
+    public ImmutableArray<string> Blobs { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    public long SizeBytes { get; init; }
+
+    /// <summary>When the image was pushed or lost its tag.</summary>
+    public DateTimeOffset? UpdateTime { get; init; }
+}
+
+[JsonSerializable(typeof(ImageTag))]
+internal sealed partial class ImageTagJson : JsonSerializerContext;

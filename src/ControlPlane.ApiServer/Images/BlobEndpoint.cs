@@ -1,0 +1,93 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Replica;
+using ControlPlane.Store.States;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.ApiServer.Images;
+
+/// <summary>Serves blobs to authorized clients and to other servers.</summary>
+internal sealed class BlobEndpoint(
+    BlobStore blobs, BlobReplicator replicator, TagStore tags, IReplicatedStore store, ILogger logger)
+{
+    public const string DigestHeader = "Docker-Content-Digest";
+
+    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+
+    public async Task GetAsync(HttpContext http, StoreView view, ImageRepository repository, string digest)
+    {
+        var blob = repository.BlobOf(digest);
+        var isProbe = http.Request.Method == "HEAD";
+
+        // A client that finds a blob skips its upload, so GC must then wait for the manifest.
+        if (isProbe ? !blobs.TryTouch(blob) : blobs.SizeOf(blob) is null)
+        {
+            // Most probes are for new blobs, and should not wait for a server that is down.
+            var isReferenced = tags.All(view, repository.Namespace).Any(image => image.Spec.Blobs.Contains(digest));
+            if ((isProbe && !isReferenced) || !await replicator.TryFetchAsync(blob))
+            {
+                throw isReferenced && !isProbe ? Unavailable(blob) : Unknown(blob);
+            }
+        }
+
+        await SendAsync(http, blob);
+    }
+
+    /// <summary>Serves <see cref="BlobReplicator.PeerPath"/>.</summary>
+    public async Task ServePeerAsync(HttpContext http, string namespaceUid, string digest)
+    {
+        // As on the Raft port: the CA issues this key usage only to servers.
+        var usages = http.Connection.ClientCertificate?.Extensions.OfType<X509EnhancedKeyUsageExtension>() ?? [];
+        if (!usages.Any(usage => usage.EnhancedKeyUsages[ServerAuthentication] is not null))
+        {
+            throw new DistributionException(403, "DENIED", "this path is only for the cluster's servers");
+        }
+
+        var blob = BlobId.Parse(namespaceUid, digest);
+        if (http.Request.Method != "POST") await SendAsync(http, blob);
+        else if (!await replicator.TryFetchAsync(blob) || !blobs.TryTouch(blob)) throw Unknown(blob);
+        else http.Response.Headers[BlobReplicator.MemberHeader] = store.Leadership.Self.ToString();
+    }
+
+    public static void RespondCreated(HttpContext http, string collection, BlobId blob)
+    {
+        http.Response.StatusCode = StatusCodes.Status201Created;
+        http.Response.Headers.Location = $"/v2/{collection}/{blob.Digest}";
+        http.Response.Headers[DigestHeader] = blob.Digest;
+    }
+
+    public static DistributionException Unavailable(BlobId blob) => new(503, "UNAVAILABLE",
+        $"no reachable server has {blob.Digest}; start the other servers, or push the image again");
+
+    private static DistributionException Unknown(BlobId blob) =>
+        new(404, "BLOB_UNKNOWN", $"the namespace has no blob {blob.Digest}");
+
+    private async Task SendAsync(HttpContext http, BlobId blob)
+    {
+        var size = blobs.SizeOf(blob) ?? throw Unknown(blob);
+        var response = http.Response;
+        (response.ContentType, response.ContentLength) = ("application/octet-stream", size);
+        response.Headers[DigestHeader] = blob.Digest;
+        if (http.Request.Method == "HEAD") return;
+        if (http.Request.GetTypedHeaders().Range?.Ranges.ToList() is [{ From: { } first } range] && first < size)
+        {
+            var last = Math.Min(range.To ?? size, size - 1);
+            (response.StatusCode, response.ContentLength) = (StatusCodes.Status206PartialContent, last - first + 1);
+            response.Headers.ContentRange = $"bytes {first}-{last}/{size}";
+            await response.SendFileAsync(blobs.PathOf(blob), first, response.ContentLength, http.RequestAborted);
+            return;
+        }
+
+        using var hash = SHA256.Create();
+        await using (var content = new CryptoStream(File.OpenRead(blobs.PathOf(blob)), hash, CryptoStreamMode.Read))
+        {
+            await content.CopyToAsync(response.Body, http.RequestAborted);
+        }
+
+        // The client detects this too. Its retry then gets a copy from another server.
+        if (Convert.ToHexStringLower(hash.Hash!) == blob.Hex) return;
+        logger.LogWarning("deleting the corrupt blob {Path}; check this server's disk", blobs.PathOf(blob));
+        blobs.Delete(blob, DateTimeOffset.MaxValue);
+    }
+}

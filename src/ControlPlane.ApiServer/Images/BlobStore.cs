@@ -1,0 +1,118 @@
+using ControlPlane.Api.Quantities;
+using ControlPlane.Replica.Offline;
+
+namespace ControlPlane.ApiServer.Images;
+
+/// <summary>
+/// This server's blobs, as immutable files named <c>blobs/NAMESPACE-UID/SHA256</c>, and their quota. Thread-safe.
+/// </summary>
+internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
+{
+    /// <summary>Charged for each file in addition to its content, so that the quota also bounds inodes.</summary>
+    public const int FileOverheadBytes = 4096;
+
+    private readonly string _blobs = Path.Combine(options.Directory, "blobs");
+    private readonly string _uploads = Path.Combine(options.Directory, "uploads");
+
+    // Orders creating, touching and deleting files. Separate from the quota's lock, because it is held during fsync.
+    private readonly Lock _files = new();
+    private readonly Lock _quota = new();
+    private Dictionary<string, long>? _usedBytes;
+
+    public bool IsInUse => Directory.Exists(options.Directory);
+
+    public string PathOf(BlobId blob) => Path.Combine(_blobs, blob.NamespaceUid, blob.Hex);
+
+    /// <summary>Returns null if this server lacks the blob.</summary>
+    public long? SizeOf(BlobId blob) => new FileInfo(PathOf(blob)) is { Exists: true } file ? file.Length : null;
+
+    /// <summary>Restarts a blob's GC grace period. Returns false if this server lacks the blob.</summary>
+    public bool TryTouch(BlobId blob)
+    {
+        lock (_files)
+        {
+            if (SizeOf(blob) is null) return false;
+            File.SetLastWriteTimeUtc(PathOf(blob), time.GetUtcNow().UtcDateTime);
+            return true;
+        }
+    }
+
+    /// <exception cref="DistributionException">The quota is exhausted.</exception>
+    public BlobWriter Create(string namespaceUid) =>
+        new(this, namespaceUid, Path.Combine(_uploads, Guid.NewGuid().ToString()));
+
+    /// <summary>Moves a verified file into place. Returns false, and leaves the file, if the blob exists.</summary>
+    public bool TryPublish(string temporary, BlobId blob)
+    {
+        lock (_files)
+        {
+            if (TryTouch(blob)) return false;
+            DurableFile.Publish(temporary, PathOf(blob));
+            return TryTouch(blob);
+        }
+    }
+
+    public IEnumerable<BlobId> All() => !Directory.Exists(_blobs) ? [] : Directory.GetDirectories(_blobs)
+        .SelectMany(directory => Directory.GetFiles(directory)
+            .Select(file => new BlobId(Path.GetFileName(directory), Path.GetFileName(file))));
+
+    /// <summary>Deletes a blob unless it was written or touched after a time.</summary>
+    public void Delete(BlobId blob, DateTimeOffset unusedSince)
+    {
+        lock (_files)
+        {
+            var file = new FileInfo(PathOf(blob));
+            if (!file.Exists || file.LastWriteTimeUtc > unusedSince.UtcDateTime) return;
+            Release(blob.NamespaceUid, file.Length + FileOverheadBytes);
+            file.Delete();
+        }
+    }
+
+    /// <summary>Checks that bytes would fit, without charging them.</summary>
+    /// <exception cref="DistributionException">413 if they would not.</exception>
+    public void RequireSpace(string namespaceUid, long bytes)
+    {
+        lock (_quota)
+        {
+            var used = _usedBytes ??= Recover();
+            var problem = bytes > options.QuotaBytes - used.Values.Sum()
+                ? $"the registry's quota of {ByteSize.Format(options.QuotaBytes)} is exceeded: raise --registry-quota"
+                : options.NamespaceQuotaBytes is { } limit && bytes > limit - used.GetValueOrDefault(namespaceUid)
+                ? $"the namespace's quota of {ByteSize.Format(limit)} is exceeded: raise --registry-namespace-quota"
+                : bytes > new DriveInfo(_uploads).AvailableFreeSpace - options.FreeMinBytes
+                ? $"the server's disk would have less than {ByteSize.Format(options.FreeMinBytes)} free: free some"
+                : null;
+            if (problem is null) return;
+            throw new DistributionException(
+                413, "DENIED", $"{problem}, or delete images with `controlplane delete imagetag NAME`");
+        }
+    }
+
+    /// <exception cref="DistributionException">413 if the bytes do not fit.</exception>
+    public void Charge(string namespaceUid, long bytes)
+    {
+        lock (_quota)
+        {
+            RequireSpace(namespaceUid, bytes);
+            Release(namespaceUid, -bytes);
+        }
+    }
+
+    public void Release(string namespaceUid, long bytes)
+    {
+        lock (_quota)
+        {
+            var used = _usedBytes ??= Recover();
+            if ((used[namespaceUid] = used.GetValueOrDefault(namespaceUid) - bytes) == 0) used.Remove(namespaceUid);
+        }
+    }
+
+    // Runs before the first change. Uploads do not survive a restart.
+    private Dictionary<string, long> Recover()
+    {
+        if (Directory.Exists(_uploads)) Directory.Delete(_uploads, recursive: true);
+        DurableFile.CreateDirectory(_uploads);
+        return All().GroupBy(blob => blob.NamespaceUid, blob => SizeOf(blob) + FileOverheadBytes ?? 0)
+            .ToDictionary(sizes => sizes.Key, sizes => sizes.Sum());
+    }
+}

@@ -1,0 +1,118 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Images;
+
+/// <summary>Reads and writes ImageTags as the server. Callers authorize the user.</summary>
+internal sealed class TagStore(PipelineContext context, IResourceClient client)
+{
+    public string? NamespaceUidOf(StoreView view, string @namespace) =>
+        context.Find(view, new(Namespace.Resource, null, @namespace)) is { } record
+            ? StoredObjects.ToObject(Namespace.Resource, record).Uid
+            : null;
+
+    /// <param name="namespace">Null for all namespaces.</param>
+    public IEnumerable<ImageTag> All(StoreView view, string? @namespace) =>
+        context.Values.All<ImageTag>(view, @namespace).Select(found => found.Object);
+
+    public IEnumerable<ImageTag> In(StoreView view, ImageRepository repository) =>
+        All(view, repository.Namespace).Where(image => image.Spec.Repository == repository.Name);
+
+    /// <summary>Returns the blobs of all images.</summary>
+    public HashSet<BlobId> ReferencedBlobs(StoreView view) =>
+    [
+        .. All(view, null).GroupBy(image => image.Metadata.Namespace!).SelectMany(images =>
+        {
+            var uid = NamespaceUidOf(view, images.Key) ?? "";
+            return images.SelectMany(image => image.Spec.Blobs).Select(digest => BlobId.TryParse(uid, digest));
+        }).OfType<BlobId>(),
+    ];
+
+    /// <summary>Stores an image. The tag's previous image stays, untagged, for those who pinned its digest.</summary>
+    /// <param name="authorizeMove">Throws if the user may not move a tag to another image.</param>
+    public async Task PutAsync(
+        ImageRepository repository, ImageTagSpec spec, Action authorizeMove, CancellationToken cancellationToken)
+    {
+        var key = new ResourceKey(
+            ImageTag.Resource, repository.Namespace, repository.ObjectNameOf(spec.Tag ?? spec.Digest));
+        while (true)
+        {
+            var existing = context.Find(await context.Store.ReadAsync(cancellationToken), key) is { } record
+                ? StoredObjects.ToObject(key.Resource, record)
+                : null;
+            if (existing?.As<ImageTag>().Spec is { Tag: not null } old && old.Digest != spec.Digest)
+            {
+                authorizeMove();
+                await PutAsync(repository, old with { Tag = null }, authorizeMove, cancellationToken);
+            }
+
+            var document = existing?.ToDocument() ?? new()
+            {
+                ["apiVersion"] = "controlplane.dev/v1",
+                ["kind"] = nameof(ImageTag),
+                ["metadata"] = new JsonObject { ["name"] = key.Name },
+            };
+            var image = new ImageTag { Spec = spec with { UpdateTime = context.Now } };
+            document["spec"] = JsonSerializer.SerializeToNode(image, ImageTag.TypeInfo)!["spec"]!.DeepClone();
+            var json = Encoding.UTF8.GetBytes(document.ToJsonString());
+            try
+            {
+                await (existing is null
+                    ? client.CreateAsync(key.Resource, key.Namespace, json, WriteQuery.Default, cancellationToken)
+                    : client.UpdateAsync(key, null, json, WriteQuery.Default, cancellationToken));
+                return;
+            }
+            catch (ApiException race) when (
+                race.IsAlreadyExists || race.IsConflict || (race.IsNotFound && existing is not null))
+            {
+                // Another push or GC came first.
+                continue;
+            }
+        }
+    }
+
+    /// <summary>Deletes an image unless it has been pushed again since <paramref name="view"/>.</summary>
+    public async Task DeleteAsync(StoreView view, ImageTag image, CancellationToken cancellationToken)
+    {
+        var key = new ResourceKey(ImageTag.Resource, image.Metadata.Namespace, image.Metadata.Name);
+        var version = StoredObjects.ToObject(key.Resource, context.Require(view, key)).ResourceVersion;
+        try
+        {
+            await client.DeleteAsync(key, new(ResourceVersion: version), cancellationToken);
+        }
+        catch (ApiException race) when (race.IsNotFound || race.IsConflict)
+        {
+            return;
+        }
+    }
+
+    /// <summary>Returns the digests that a namespace's objects of any kind mention after an <c>@</c>.</summary>
+    public HashSet<string> PinnedDigests(StoreView view, string @namespace)
+    {
+        const int DigestLength = 71;
+        var pinned = new HashSet<string>();
+        foreach (var resource in context.Kinds.Latest.All.Where(kind => kind.IsNamespaced && kind.Plural != "events"))
+        {
+            var prefix = ObjectKeys.Prefix(resource, @namespace);
+            foreach (var record in view.Range(prefix, ObjectKeys.EndOf(prefix)))
+            {
+                for (var rest = record.Value.Span; rest.IndexOf("@sha256:"u8) is >= 0 and var at;)
+                {
+                    rest = rest[(at + 1)..];
+                    pinned.Add(Encoding.ASCII.GetString(rest[..Math.Min(DigestLength, rest.Length)]));
+                }
+            }
+        }
+
+        return pinned;
+    }
+}

@@ -1,0 +1,29 @@
+using ControlPlane.Wal.Storage;
+
+namespace ControlPlane.Replica.Offline;
+
+/// <summary>Crash-safe file operations for the projects that do not reference the WAL.</summary>
+public static class DurableFile
+{
+    /// <summary>
+    /// Syncs a file, renames it over <paramref name="target"/> on the same file system, and syncs the directory.
+    /// </summary>
+    public static void Publish(string temporary, string target)
+    {
+        using (var file = File.OpenHandle(temporary, access: FileAccess.Write)) RandomAccess.FlushToDisk(file);
+        var directory = Path.GetDirectoryName(Path.GetFullPath(target))!;
+        CreateDirectory(directory);
+        File.Move(temporary, target, overwrite: true);
+        new DiskDirectory(directory).Sync();
+    }
+
+    /// <summary>Creates a directory and its missing parents with mode 0700, and syncs their entries.</summary>
+    public static void CreateDirectory(string path)
+    {
+        if (Directory.Exists(path)) return;
+        var parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)))!;
+        CreateDirectory(parent);
+        Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        new DiskDirectory(parent).Sync();
+    }
+}

@@ -1,0 +1,211 @@
+using System.Text;
+using ControlPlane.Agent.Images;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Images;
+using ControlPlane.Replica;
+using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Tests.ApiServer.Authorization;
+
+namespace ControlPlane.Tests.ApiServer.Images;
+
+public sealed class ImageRegistryTests : IAsyncLifetime
+{
+    private const string Uploads = "default/web/blobs/uploads/";
+
+    private static readonly TestImage First = ImageOf("first"), Second = ImageOf("second");
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("registry-").FullName;
+    private readonly HttpClient _admin = new(), _joe = new(), _node = new();
+    private ApiServerHost _host = null!;
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    private int FileCount => Directory.GetFiles(_directory, "*", SearchOption.AllDirectories).Length;
+
+    public async ValueTask InitializeAsync()
+    {
+        var images = new ImageRegistryOptions(_directory)
+        {
+            QuotaBytes = 150 << 10,
+            NamespaceQuotaBytes = 100 << 10,
+            FreeMinBytes = 0,
+        };
+        _host = await ApiServerHost.StartAsync(
+            ServerFixture.Options() with { Images = images }, new LocalStore(), Stop);
+        await _host.Ready;
+        _admin.BaseAddress = _joe.BaseAddress = _node.BaseAddress = new(_host.Addresses[0], "/v2/");
+        _admin.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
+        _node.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.NodeToken);
+        _joe.DefaultRequestHeaders.Authorization =
+            new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"any:{ServerFixture.NobodyToken}")));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var client in (HttpClient[])[_admin, _joe, _node]) client.Dispose();
+        await _host.DisposeAsync();
+        Directory.Delete(_directory, recursive: true);
+    }
+
+    [Fact]
+    public async Task A_namespace_cannot_reach_the_images_of_another_even_by_digest()
+    {
+        await PushAsync(_admin, "kube-system/web", "1", First);
+        await BindJoeAsync("view");
+        await SendAsync(403, _joe, "POST", Uploads);
+        await BindJoeAsync("edit");
+        await PushAsync(_joe, "default/web", "1", Second);
+
+        var layer = ContentDigest.Of(First.Layers[0]);
+        await SendAsync(403, _joe, "GET", "kube-system/web/manifests/1");
+        await SendAsync(403, _joe, "GET", $"kube-system/web/blobs/{layer}");
+        await SendAsync(403, _joe, "GET", "kube-system/web/tags/list");
+        await SendAsync(403, _joe, "DELETE", "kube-system/web/manifests/1");
+        await SendAsync(202, _joe, "POST", $"{Uploads}?mount={layer}&from=kube-system/web");
+        await SendAsync(404, _joe, "GET", $"default/web/blobs/{layer}");
+        await SendAsync(400, _joe, "PUT", "default/web/manifests/2", First.Manifest, "MANIFEST_BLOB_UNKNOWN");
+        await SendAsync(403, _joe, "GET", $"_peer/uid/{layer}");
+
+        _joe.DefaultRequestHeaders.Authorization = null;
+        Assert.Equal("Basic", (await SendAsync(401, _joe, "GET", "")).Headers.WwwAuthenticate.Single().Scheme);
+    }
+
+    [Fact]
+    public async Task An_agent_pulls_only_from_the_namespaces_of_its_pods_and_never_pushes()
+    {
+        await PushAsync(_admin, "default/web", "1", First);
+        await CreatePodAsync("n2", "default/web:1");
+        await SendAsync(403, _node, "GET", "default/web/manifests/1");
+        await CreatePodAsync("n1", "default/web:1");
+        await SendAsync(200, _node, "GET", "default/web/manifests/1");
+        await SendAsync(403, _node, "GET", "kube-system/web/manifests/1");
+        await SendAsync(403, _node, "POST", Uploads);
+    }
+
+    [Fact]
+    public async Task GC_keeps_what_is_tagged_pinned_or_recent()
+    {
+        await PushAsync(_admin, "default/web", "latest", First);
+        await PushAsync(_admin, "default/web", "latest", Second);
+        await PushAsync(_admin, "default/web", "latest", ImageOf("third"));
+        await CreatePodAsync("n1", $"default/web@{First.Digest}");
+        await SendAsync(202, _admin, "POST", Uploads);
+        await _host.Images!.CollectAsync(DateTimeOffset.UtcNow, Stop);
+        Assert.Equal(10, FileCount);
+
+        await CollectLaterAsync();
+        Assert.Equal(6, FileCount);
+        await SendAsync(200, _admin, "GET", $"default/web/manifests/{First.Digest}");
+        await SendAsync(404, _admin, "GET", $"default/web/manifests/{Second.Digest}");
+
+        await SendAsync(200, _admin, "DELETE", "/apis/controlplane.dev/v1/namespaces/default/imagetags/web.latest");
+        await SendAsync(202, _admin, "DELETE", $"default/web/manifests/{First.Digest}");
+        await CollectLaterAsync();
+        Assert.Equal(0, FileCount);
+    }
+
+    [Fact]
+    public async Task An_index_keeps_its_images_and_tags_are_listed_in_pages()
+    {
+        await PushAsync(_admin, "default/a/b", First.Digest, First);
+        var entry = TestImage.Descriptor(First.Manifest);
+        var index = Encoding.UTF8.GetBytes($$"""{"schemaVersion": 2, "manifests": [{{entry}}]}""");
+        foreach (var tag in (string[])["v1", "V1", "_"])
+        {
+            await SendAsync(201, _admin, "PUT", $"default/a/b/manifests/{tag}", index);
+        }
+
+        await CollectLaterAsync();
+        Assert.Equal(4, FileCount);
+        Assert.Equal(First.Manifest, await _admin.GetByteArrayAsync($"default/a/b/manifests/{First.Digest}", Stop));
+        await SendAsync(200, _admin, "GET", "default/a/b/tags/list?n=2", expected: """["V1","_"]""");
+        await SendAsync(200, _admin, "GET", "default/a/b/tags/list?n=2&last=_", expected: """["v1"]""");
+    }
+
+    [Fact]
+    public async Task Quotas_reject_uploads_until_GC_has_made_room()
+    {
+        await UploadAsync(201, "default", 80);
+        await UploadAsync(413, "default", 30, "--registry-namespace-quota");
+        await UploadAsync(413, "kube-system", 80, "--registry-quota");
+        await UploadAsync(201, "kube-system", 30);
+
+        // Without a Content-Length.
+        _admin.DefaultRequestHeaders.TransferEncodingChunked = true;
+        await UploadAsync(413, "default", 30);
+        Assert.Equal(2, FileCount);
+        await CollectLaterAsync();
+        await UploadAsync(201, "default", 96);
+
+        Task UploadAsync(int status, string space, int kibibytes, string expected = "")
+        {
+            var content = new byte[kibibytes << 10];
+            var path = $"{space}/web/blobs/uploads/?digest={ContentDigest.Of(content)}";
+            return SendAsync(status, _admin, "POST", path, content, expected);
+        }
+    }
+
+    [Fact]
+    public async Task A_blob_is_uploaded_in_chunks_and_read_in_ranges()
+    {
+        var upload = (await SendAsync(202, _admin, "POST", Uploads)).Headers.Location!.ToString();
+        var chunk = await SendAsync(202, _admin, "PATCH", upload, [1, 2, 3]);
+        Assert.Equal("0-2", chunk.Headers.NonValidated["Range"].ToString());
+        await SendAsync(404, _admin, "PATCH", upload.Replace("default", "kube-system"), [9]);
+        var done = await SendAsync(201, _admin, "PUT", $"{upload}?digest={ContentDigest.Of([1, 2, 3, 4])}", [4]);
+        _admin.DefaultRequestHeaders.Range = new(2, null);
+        Assert.Equal([3, 4], await _admin.GetByteArrayAsync(done.Headers.Location, Stop));
+    }
+
+    [Fact]
+    public async Task Invalid_input_is_rejected_with_its_cause_and_leaves_no_file()
+    {
+        await SendAsync(400, _admin, "POST", $"{Uploads}?digest={First.Digest}", [1], "the content has the digest");
+        await SendAsync(400, _admin, "POST", $"{Uploads}?digest=sha256:../x", [1], "64 lowercase hex");
+        await SendAsync(400, _admin, "POST", "web/blobs/uploads/", expected: "NAMESPACE/NAME");
+        await SendAsync(404, _admin, "POST", "none/web/blobs/uploads/", expected: "does not exist");
+        await SendAsync(400, _admin, "PUT", "default/web/manifests/-", First.Manifest, "the tag");
+        await SendAsync(413, _admin, "PUT", "default/web/manifests/1", new byte[(1 << 20) + 1], "1 MiB");
+        foreach (var json in (string[])["", "null", "[]", """{"schemaVersion": 2}""", """{"mediaType": "text/html"}"""])
+        {
+            await SendAsync(400, _admin, "PUT", "default/web/manifests/1", Encoding.UTF8.GetBytes(json), "manifest");
+        }
+
+        Assert.Equal(0, FileCount);
+    }
+
+    private static TestImage ImageOf(string text) => TestImage.Of([], [TestImage.Layer(TestImage.Text("a", text))]);
+
+    private Task CollectLaterAsync() =>
+        _host.Images!.CollectAsync(DateTimeOffset.UtcNow + (2 * ImageRegistry.GracePeriod), Stop);
+
+    private async Task BindJoeAsync(string role) => Assert.Equal(201, await _admin.CodeAsync(
+        "POST", RbacSetup.PathOf("RoleBinding", "default"), $"metadata: {{name: {role}}}, "
+            + $"roleRef: {{kind: ClusterRole, name: {role}}}, subjects: [{{kind: User, name: joe}}]"));
+
+    private async Task CreatePodAsync(string node, string image) => Assert.Equal(201, await _admin.CodeAsync(
+        "POST", "/api/v1/namespaces/default/pods", $"metadata: {{name: {node}}}, "
+            + $"spec: {{nodeName: {node}, containers: [{{name: c, image: 'controlplane.internal/{image}'}}]}}"));
+
+    private static async Task PushAsync(HttpClient client, string repository, string version, TestImage image)
+    {
+        foreach (var blob in image.Layers.Append(image.Config))
+        {
+            await SendAsync(201, client, "POST", $"{repository}/blobs/uploads/?digest={ContentDigest.Of(blob)}", blob);
+        }
+
+        await SendAsync(201, client, "PUT", $"{repository}/manifests/{version}", image.Manifest);
+    }
+
+    private static async Task<HttpResponseMessage> SendAsync(
+        int status, HttpClient client, string method, string path, byte[]? body = null, string expected = "")
+    {
+        using var request = new HttpRequestMessage(new(method), new Uri(client.BaseAddress!, path));
+        if (body is not null) request.Content = new ByteArrayContent(body);
+        var response = await client.SendAsync(request, Stop);
+        var text = await response.Content.ReadAsStringAsync(Stop);
+        Assert.True((int)response.StatusCode == status && text.Contains(expected),
+            $"{method} {path}: {response.StatusCode} {text}");
+        return response;
+    }
+}
