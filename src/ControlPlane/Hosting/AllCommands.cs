@@ -1,6 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Deploy;
 using ControlPlane.Plugins;
 
 namespace ControlPlane.Hosting;
@@ -15,7 +16,8 @@ internal static class AllCommands
     {
         var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());
         return CommandTree.Create(terminal,
-            DevCommand.Create(terminal), InitCommand.Create(), server, agent, ImageCommand.Create(terminal),
+            DevCommand.Create(terminal), InitCommand.Create(), server, agent, DeployCommand.Create(terminal),
+            ImageCommand.Create(terminal),
             InstallCommand.Create(terminal, server, agent), PluginCommand.Create(terminal),
             IngressProxyCommand.Create(terminal));
     }

@@ -1,0 +1,70 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
+using ControlPlane.Commands;
+
+namespace ControlPlane.Deploy;
+
+/// <summary>Prints the URL of a deployed app.</summary>
+internal static class AppUrl
+{
+    // A cluster's first Ingress starts the proxy.
+    private static readonly TimeSpan ProxyTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ProblemTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>Waits for the Ingress to get an address. Without one, prints why, and another way in.</summary>
+    public static async Task PrintAsync(Cluster cluster, ResourceKey key, Terminal terminal, CancellationToken stop)
+    {
+        var ingress = await ProgressIndicator.ShowAsync(terminal, "waiting for the Ingress", WaitAsync());
+        if (UrlOf(ingress) is not var (url, address))
+        {
+            var reason = StatusOf(ingress)
+                ?? "no controller serves it; `controlplane feature enable ingress` starts the built-in one";
+            terminal.Error.WriteLine($"warning: ingress/{key.Name} has no address: {PrintableText.Of(reason)}");
+            terminal.Out.WriteLine(
+                $"Deployed. To reach it: kubectl port-forward -n {key.Namespace} service/{key.Name} 8000:80");
+            return;
+        }
+
+        terminal.Out.WriteLine($"Deployed: {terminal.Colorize(url.AbsoluteUri, Color.Green)}");
+        var isLocal = url.Host.EndsWith(".localhost", StringComparison.Ordinal);
+        if (isLocal && IPAddress.TryParse(address, out var ip) && IPAddress.IsLoopback(ip)) return;
+        terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "
+            + $"Without DNS: curl --connect-to ::{address}: {url.AbsoluteUri}");
+
+        async Task<JsonObject> WaitAsync()
+        {
+            for (var started = TimeProvider.System.GetTimestamp(); ;)
+            {
+                // Pause first, because the status may still be that of the previous host.
+                await Task.Delay(ProcessFollower.PollInterval, stop);
+                var current = (await cluster.Client.GetAsync(key, stop)).ToDocument();
+                var timeout = StatusOf(current)?.StartsWith("waiting") == true ? ProxyTimeout : ProblemTimeout;
+                if (UrlOf(current) is not null || TimeProvider.System.GetElapsedTime(started) > timeout) return current;
+            }
+        }
+    }
+
+    private static string? StatusOf(JsonObject ingress) =>
+        ingress.TextOrNull("metadata", "annotations", ExposedStatus.Annotation);
+
+    private static (Uri Url, string Address)? UrlOf(JsonObject ingress)
+    {
+        var host = ingress.Items("spec", "rules").FirstOrDefault().TextOrNull("host");
+        var hasTls = ingress.Items("spec", "tls").Any(tls => tls.Texts("hosts").Contains(host ?? ""));
+        foreach (var entry in ingress.Items("status", "loadBalancer", "ingress"))
+        {
+            // The built-in controller lists the HTTP port and then the HTTPS port. Others usually list none.
+            var port = entry.Items("ports").ElementAtOrDefault(hasTls ? 1 : 0);
+            if (port.At("error") is not null) continue;
+            var address = entry.TextOrNull("ip") ?? entry.Text("hostname");
+            var name = host?.Replace("*", "www") ?? address;
+            return (new UriBuilder(hasTls ? "https" : "http", name, (int)(port.Number("port") ?? -1)).Uri, address);
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,274 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Images.Publishing;
+using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Commands;
+
+namespace ControlPlane.Deploy;
+
+/// <summary><c>controlplane deploy</c>: runs a directory as an app, and prints its URL.</summary>
+internal sealed partial class DeployCommand(Terminal terminal)
+{
+    private const int DefaultPort = 8080;
+
+    private readonly Argument<string> _directory =
+        new("DIR") { Description = "The app's directory", DefaultValueFactory = _ => "." };
+
+    private readonly Option<string?> _from = Flag("--from", "IMAGE|FILE",
+        "Base image, or an image archive (default: as last time, or the official image of the command's interpreter)");
+
+    private readonly Option<string?> _command = Flag("--command", "COMMAND",
+        "Shell command of the web process (default: the Procfile's)");
+
+    private readonly Option<string?> _name = Flag("--name", "NAME", "Name of the app (default: the directory's)");
+
+    private readonly Option<string?> _host = Flag("--host", "HOST",
+        "Host name of the Ingress (default: as last time, or NAME.localhost)");
+
+    private readonly Option<string?> _port = Flag("--port", "PORT",
+        "Value of $PORT; 0 is a free host port (default: as last time, or 8080, or 0 if a node is rootless)");
+
+    private readonly Option<string?> _registry = Flag("--registry", "HOST/PATH",
+        "Push to HOST/PATH/NAME (default: the cluster's registry)");
+
+    private readonly Option<string?> _registries = Flag("--registries", "REGISTRY=URL,…",
+        "Mirrors and plain HTTP addresses of registries, as for `agent`");
+
+    private readonly Option<string?> _timeout = Flag("--timeout", "DURATION",
+        "Time limit for the release and for each rollout (default 5m)");
+
+    private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Print the objects and change nothing" };
+
+    private readonly Option<string?> _output = new("--output", "-o")
+    {
+        Description = "Output of --dry-run: yaml, json, or files for the image's files (default: yaml)",
+        HelpName = "FORMAT",
+    };
+
+    public static Command Create(Terminal terminal) => new DeployCommand(terminal).Build();
+
+    private CommandWithExamples Build()
+    {
+        _output.AcceptOnlyFromAmong("yaml", "json", "files");
+        var command = new CommandWithExamples("deploy",
+            "Run a directory with a Procfile on a base image, and print its URL. There are no buildpacks.", """
+            controlplane deploy --command 'python3 -m http.server $PORT'     # serve this directory
+            controlplane deploy --from node:22-slim --host shop.example.com
+            controlplane deploy --dry-run -o yaml
+            """)
+        {
+            _directory, _from, _command, _name, _host, _port, _registry, _registries, _timeout, _dryRun, _output,
+        };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            if (parsed.GetValue(_output) is not null && !parsed.GetValue(_dryRun))
+            {
+                throw new UsageException("--output requires --dry-run");
+            }
+
+            var directory = Path.TrimEndingDirectorySeparator(
+                Path.GetFullPath(parsed.GetValue(_directory)!, Environment.CurrentDirectory));
+            if (!Directory.Exists(directory)) throw new UsageException($"{directory} is not a directory");
+            if (parsed.GetValue(_output) != "files") await RunAsync(parsed, options, directory, stop);
+            else AppFiles.List(directory, stop).ForEach(path => terminal.Out.WriteLine(PrintableText.Of(path)));
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private async Task RunAsync(ParseResult parsed, ClusterOptions options, string directory, CancellationToken stop)
+    {
+        var (processes, name) = (ReadProcesses(parsed, directory), NameOf(parsed, directory));
+        var timeout = Durations.Parse(parsed.GetValue(_timeout) ?? "5m", _timeout.Name);
+        if (timeout <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
+        using var cluster = options.Connect(parsed, terminal);
+        var previous = (await cluster.Client.ListAsync(
+            Deployment.Resource, new(cluster.Namespace, $"{AppVersion.AppLabel}={name}"), stop)).Items;
+        var flags = FlagsOf(parsed, previous);
+        string? ValueOf(Option option) => flags.GetValueOrDefault(AnnotationOf(option));
+
+        var port = await PortAsync(ValueOf(_port), cluster, stop);
+        var from = ValueOf(_from) ?? DefaultBaseOf(processes);
+        var registry = parsed.GetValue(_registry)?.TrimEnd('/') ?? $"{ImageTag.RegistryHost}/{cluster.Namespace}";
+        var target = ImagePushCommand.ParseName(_registry.Name, $"{registry}/{name}");
+        if (target.Registry == ImageReference.DockerHub && !registry.Contains(ImageReference.DockerHub))
+        {
+            throw new UsageException($"--registry: \"{registry}\" must start with a host, such as ghcr.io/team");
+        }
+
+        using var publisher = new ImagePublisher(cluster.Connection, MirrorsOf(parsed), ImagePushCommand.DockerConfig);
+        var image = await BuildAsync(publisher, directory, from, parsed.GetValue(_dryRun), stop);
+        var pinned = target with { Tag = null, Digest = image.Digest };
+        var app = new AppVersion(name, cluster.Namespace, pinned.ToString(), processes, port)
+        {
+            Flags = flags,
+            Host = parsed.GetValue(_host),
+        };
+        var rollout = new AppRollout(cluster, app, previous, terminal, timeout);
+        await rollout.ValidateAsync(stop);
+        if (parsed.GetValue(_dryRun))
+        {
+            Print([.. app.NewObjects(timeout)], parsed.GetValue(_output));
+            return;
+        }
+
+        await ImagePushCommand.PushAsync(publisher, image, target, terminal, stop);
+        await rollout.RunAsync(stop);
+        if (app.HasWeb) await AppUrl.PrintAsync(cluster, rollout.IngressKey, terminal, stop);
+        else terminal.Out.WriteLine("Deployed. The app has no web process, and so no URL.");
+    }
+
+    private async Task<PreparedImage> BuildAsync(
+        ImagePublisher publisher, string directory, string from, bool isDryRun, CancellationToken stop)
+    {
+        var files = AppFiles.List(directory, stop);
+        if (files.Contains(".env"))
+        {
+            terminal.Error.WriteLine("warning: .env goes into the image; if it has secrets, add it to .dockerignore");
+        }
+
+        var basis = await ProgressIndicator.ShowAsync(terminal, $"reading {PrintableText.Of(from)}", ReadBaseAsync());
+        var layer = await ProgressIndicator.ShowAsync(
+            terminal, "packing", Task.Run(() => publisher.Pack(directory, files, stop), stop));
+        (isDryRun ? terminal.Error : terminal.Out).WriteLine($"Packed {layer.FileCount} "
+            + $"{(layer.FileCount == 1 ? "file" : "files")} ({ByteSize.Format(layer.SizeBytes)}) on {from}");
+        return basis.With(layer);
+
+        async Task<PreparedImage> ReadBaseAsync()
+        {
+            if (!IsArchive(from)) return await publisher.ResolveAsync(ImagePushCommand.ParseName("--from", from), stop);
+            if (!Path.Exists(from)) throw new UsageException($"--from: {from} does not exist");
+            files.Remove(Path.GetRelativePath(directory, from));
+            return await publisher.ReadArchiveAsync(from, stop) is [var only] ? only
+                : throw new UsageException($"--from: {from} must contain exactly one image");
+        }
+    }
+
+    // Not by existence: a project may well have a file or directory named "node".
+    private static bool IsArchive(string from) => ArchivePath().IsMatch(from);
+
+    private SortedDictionary<string, string> ReadProcesses(ParseResult parsed, string directory)
+    {
+        var path = Path.Combine(directory, nameof(Procfile));
+        var processes = Procfile.Read(path);
+        if (parsed.GetValue(_command)?.Trim() is { } command)
+        {
+            processes[Procfile.Web] = command.Length > 0 ? command : throw new UsageException("--command is empty");
+        }
+
+        if (processes.Keys.Any(process => process != Procfile.Release)) return processes;
+        throw new UsageException($"{path} {(File.Exists(path) ? "has no long-running process" : "does not exist")}. "
+            + "Write a line such as \"web: python3 app.py\" into it, or try: --command 'python3 -m http.server $PORT'");
+    }
+
+    private string NameOf(ParseResult parsed, string directory)
+    {
+        var name = parsed.GetValue(_name)
+            ?? NotInName().Replace(Path.GetFileName(directory).ToLowerInvariant(), "-").Trim('-');
+        return AppName().IsMatch(name) ? name : throw new UsageException($"\"{name}\" cannot be an app's name: "
+            + "set --name to at most 32 lowercase letters, digits and hyphens, starting with a letter");
+    }
+
+    private Dictionary<string, string> FlagsOf(ParseResult parsed, IReadOnlyList<ResourceObject> previous)
+    {
+        var stored = previous.Count == 0 ? null : previous[0].ToDocument().Object("metadata", "annotations");
+        var flags = new Dictionary<string, string>();
+        foreach (var option in (Option<string?>[])[_from, _port])
+        {
+            var key = AnnotationOf(option);
+            if ((parsed.GetValue(option) ?? stored.TextOrNull(key)) is { } value) flags[key] = value;
+        }
+
+        // Anyone who can edit the Deployment controls this value, so it must not select a local file.
+        if (parsed.GetValue(_from) is null && stored.TextOrNull(AnnotationOf(_from)) is { } last && IsArchive(last))
+        {
+            throw new UsageException($"the last deploy used the file {PrintableText.Of(last)}: specify --from again");
+        }
+
+        return flags;
+    }
+
+    private static string AnnotationOf(Option option) => AppVersion.FlagAnnotationPrefix + option.Name.TrimStart('-');
+
+    private static string DefaultBaseOf(SortedDictionary<string, string> processes)
+    {
+        var command = processes.GetValueOrDefault(Procfile.Web)
+            ?? processes.First(process => process.Key != Procfile.Release).Value;
+        return command.Split(' ', '\t').FirstOrDefault(word => word is not ("exec" or "") && !word.Contains('=')) switch
+        {
+            "python" or "python3" => "python:3-slim",
+            "node" or "npm" => "node:lts-slim",
+            "ruby" or "bundle" => "ruby:slim",
+            "php" => "php:cli",
+            "busybox" => "busybox",
+            _ => throw new UsageException($"--from is required: name an image that can run \"{command}\", such as "
+                + "debian:stable-slim. There are no buildpacks, so the image or the directory must hold the app's "
+                + "dependencies"),
+        };
+    }
+
+    private static async Task<int> PortAsync(string? given, Cluster cluster, CancellationToken stop)
+    {
+        if (given is not null)
+        {
+            return ushort.TryParse(given, out var port) ? port
+                : throw new UsageException($"--port: \"{given}\" is not a number from 0 to 65535");
+        }
+
+        try
+        {
+            // Pods of a rootless node share its network, where two versions cannot listen on the same port.
+            var nodes = await cluster.Client.ListAsync(
+                Node.Resource, new(null, $"{RuntimeLabels.Rootless}=true"), stop);
+            return nodes.Items.Count > 0 ? 0 : DefaultPort;
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return DefaultPort;
+        }
+    }
+
+    private RegistryAddresses MirrorsOf(ParseResult parsed)
+    {
+        try
+        {
+            return RegistryAddresses.Parse(
+                parsed.GetValue(_registries) ?? Environment.GetEnvironmentVariable("CONTROLPLANE_REGISTRIES") ?? "");
+        }
+        catch (FormatException wrong)
+        {
+            throw new UsageException($"{_registries.Name}: {wrong.Message}");
+        }
+    }
+
+    private void Print(JsonArray objects, string? format)
+    {
+        var list = new JsonObject { ["apiVersion"] = "v1", ["kind"] = "List", ["items"] = objects };
+        if (format == "json") terminal.Out.WriteLine(list.ToJsonString(new() { WriteIndented = true }));
+        else terminal.Out.Write(string.Join("---\n", objects.Select(document => YamlDocuments.Write(document))));
+    }
+
+    private static Option<string?> Flag(string name, string placeholder, string help) =>
+        new(name) { HelpName = placeholder, Description = help };
+
+    [GeneratedRegex(@"^[a-z]([a-z0-9-]{0,30}[a-z0-9])?\z")]
+    private static partial Regex AppName();
+
+    [GeneratedRegex("[^a-z0-9]+")]
+    private static partial Regex NotInName();
+
+    [GeneratedRegex(@"^[./]|\.(tgz|tar(\.\w+)?)\z")]
+    private static partial Regex ArchivePath();
+}

@@ -1,0 +1,153 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+using ControlPlane.Cli;
+using ControlPlane.Client.Http;
+using ControlPlane.Commands;
+
+namespace ControlPlane.Deploy;
+
+/// <summary>Waits for the release Job or the rollout of one of an app's processes, and explains a failure.</summary>
+internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal terminal, TimeSpan timeout)
+{
+    public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+
+    private const int LogLineCount = 20;
+
+    // A normal start passes through several states that are not worth a line.
+    private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(5);
+
+    /// <param name="workload">The Job or Deployment as it was written.</param>
+    /// <exception cref="CommandException">It failed or timed out. The message ends in the last log lines.</exception>
+    public async Task WaitAsync(string process, ResourceObject workload, CancellationToken stop)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        var (isJob, shown) = (process == Procfile.Release, "");
+        var query = new ListQuery(
+            app.Namespace, $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}");
+        while (true)
+        {
+            var current = await cluster.Client.GetAsync(workload.Key, stop);
+            var pods = (await cluster.Client.ListAsync(Pod.Resource, query, stop)).Items.Select(pod => pod.As<Pod>())
+                .Where(pod => isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsCurrent(pod))
+                .OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => pod.IsReady);
+            var worst = pods.FirstOrDefault();
+            var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, process);
+            if (isDone)
+            {
+                terminal.Out.WriteLine(isJob ? $"{process}: succeeded{await ReadLogAsync(worst, process, stop)}"
+                    : $"{process}: {current.As<Deployment>().Replicas} ready");
+                return;
+            }
+
+            var elapsed = TimeProvider.System.GetElapsedTime(started);
+            var waiting = WaitingReasonOf(worst, process)
+                ?? $"it has no pod; `controlplane get events -n {app.Namespace}` shows why";
+            failure = (worst is null ? null : FailureOf(worst, process)) ?? failure
+                ?? (elapsed > timeout ? $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}" : null);
+            if (failure is not null)
+            {
+                var log = await ReadLogAsync(worst, process, stop);
+                throw new CommandException($"{process} failed: {PrintableText.Of(failure)}"
+                    + (log.Length == 0 ? "" : $"\nLast log lines of pod/{worst!.Metadata.Name}:{log}"));
+            }
+
+            if (elapsed > QuietPeriod && waiting != shown)
+            {
+                terminal.Error.WriteLine($"{process}: waiting, {PrintableText.Of(shown = waiting)}");
+            }
+
+            await Task.Delay(PollInterval, stop);
+        }
+
+        bool IsCurrent(Pod pod) =>
+            pod.Metadata.Annotations?.GetValueOrDefault(AppVersion.VersionAnnotation) == app.VersionOf(process);
+    }
+
+    /// <summary>Returns whether a Deployment's template is still the one that this deploy wrote.</summary>
+    public bool HasOwnVersion(JsonObject deployment, string process) => app.VersionOf(process)
+        == deployment.Text("spec", "template", "metadata", "annotations", AppVersion.VersionAnnotation);
+
+    private static (bool IsDone, string? Failure) StateOf(Job job) =>
+        (job.IsComplete, job.IsFailed ? job.Status.Conditions.Find("Failed")!.Message ?? "its Job failed" : null);
+
+    private (bool IsDone, string? Failure) StateOf(ResourceObject current, string process)
+    {
+        var deployment = current.As<Deployment>();
+        var (status, wanted) = (deployment.Status, deployment.Replicas);
+        if (!HasOwnVersion(current.ToDocument(), process)) return (false, "another deploy or rollback replaced it");
+        if (deployment.Spec.Paused == true) return (false, "its Deployment is paused; run `kubectl rollout resume`");
+        if (status.ObservedGeneration < deployment.Metadata.Generation) return (false, null);
+
+        // A quota may reject some of the surge pods while the rollout still progresses.
+        var rejection = status.UpdatedReplicas == 0 ? status.Conditions.Find("ReplicaFailure")?.Message : null;
+        return (status.UpdatedReplicas == wanted && status.Replicas == wanted && status.AvailableReplicas == wanted,
+            rejection);
+    }
+
+    private static ContainerStatus? StatusOf(Pod pod, string process) =>
+        pod.Status.ContainerStatuses.FirstOrDefault(container => container.Name == process);
+
+    private static string? FailureOf(Pod pod, string process)
+    {
+        if (pod.IsReady || StatusOf(pod, process) is not { } status) return null;
+        if ((status.State.Terminated ?? status.LastState.Terminated) is { } exit)
+        {
+            if (exit.ExitCode == 0 && process == Procfile.Release) return null;
+            var reason = exit.ExitCode == 0 ? "it must keep running in the foreground"
+                : exit.Message ?? (exit.Reason == "Error" ? null : exit.Reason);
+            return $"it exited with code {exit.ExitCode}{(reason is null ? "" : $": {reason}")}";
+        }
+
+        return status.State.Waiting is { Reason: not (null or "ContainerCreating" or "PodInitializing") } waiting
+            ? $"{waiting.Reason}: {waiting.Message}"
+            : null;
+    }
+
+    private static string? WaitingReasonOf(Pod? pod, string process) => pod switch
+    {
+        null => null,
+        { IsBound: false } => $"it is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}",
+        { Status.Phase: "Pending" } => $"node {pod.Spec.NodeName} is pulling the image or starting it",
+        _ when process == Procfile.Release => "it is still running",
+        { IsReady: true } => "the rollout has not finished",
+        _ when process == Procfile.Web => "it is not ready; it must listen on 0.0.0.0:$PORT",
+        _ => "it is not ready",
+    };
+
+    // Each line is indented and preceded by a line break.
+    private async Task<string> ReadLogAsync(Pod? pod, string process, CancellationToken stop)
+    {
+        if (pod is null || pod.Status.Phase == "Pending") return "";
+        var hasRestarted = StatusOf(pod, process) is { State.Running: not null, RestartCount: > 0 };
+        var lines = new List<string>();
+        try
+        {
+            await ReadAsync(hasRestarted);
+
+            // It may have restarted since its status was read.
+            if (lines.Count == 0 && !hasRestarted) await ReadAsync(isPrevious: true);
+        }
+        catch (ApiException unavailable)
+        {
+            // 400 means that there is no such run.
+            if (unavailable.Status.Code != 400) lines.Add($"(cannot read the log: {unavailable.Message})");
+        }
+
+        return string.Concat(lines.Select(line => $"\n  {PrintableText.Of(line)}"));
+
+        async Task ReadAsync(bool isPrevious)
+        {
+            LogQuery query = new(process, Previous: isPrevious, TailLines: LogLineCount);
+            using var log = new StreamReader(
+                await cluster.Logs.OpenAsync(app.Namespace, pod.Metadata.Name, query, stop));
+            while (await log.ReadLineAsync(stop) is { } line) lines.Add(line);
+        }
+    }
+}

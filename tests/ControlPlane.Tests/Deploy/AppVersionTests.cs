@@ -1,0 +1,37 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Deploy;
+
+namespace ControlPlane.Tests.Deploy;
+
+public sealed class AppVersionTests
+{
+    [Theory]
+    [InlineData("serve -p $PORT 2>&1", "exec serve -p $PORT 2>&1")]
+    [InlineData("cd www && serve", "cd www && serve")]
+    [InlineData("A=1 serve", "A=1 serve")]
+    [InlineData("exec serve $(PORT) $$", "exec serve $$(PORT) $$$")]
+    public void Only_the_shell_interprets_a_command(string given, string expected) =>
+        Assert.Equal(["/bin/sh", "-c", expected], ContainerOf(App(given).DeploymentOf("web", null)).Texts("command"));
+
+    [Fact]
+    public void A_new_version_keeps_the_changes_of_users()
+    {
+        var deployment = App("a").DeploymentOf("web", null);
+        deployment["spec"]!["replicas"] = 5;
+        ContainerOf(deployment)["env"]!.AsArray().Add(new JsonObject { ["name"] = "OWN" });
+        var updated = (App("b") with { Image = "new", Port = 0 }).DeploymentOf("web", deployment);
+        Assert.Equal(5, updated.Number("spec", "replicas"));
+        Assert.Equal("new", ContainerOf(updated).Text("image"));
+        Assert.Equal("OWN", Assert.Single(ContainerOf(updated).Items("env")).Text("name"));
+
+        var ingress = App("b").IngressOf((App("a") with { Host = "shop.example" }).IngressOf(null));
+        Assert.Equal("shop.example", Assert.Single(ingress.Items("spec", "rules")).Text("host"));
+    }
+
+    private static AppVersion App(string command) =>
+        new("shop", "default", "old", new Dictionary<string, string> { ["web"] = command }, 8080);
+
+    private static JsonObject ContainerOf(JsonObject deployment) =>
+        deployment.Items("spec", "template", "spec", "containers").Single();
+}
