@@ -51,6 +51,9 @@ internal sealed class YamlComposer
     /// <summary>The 0-based index of the document whose positions are recorded, not counting empty documents.</summary>
     public int PositionsDocumentIndex { get; init; }
 
+    /// <summary>Whether unquoted scalars other than null stay strings, and unknown tags are rejected.</summary>
+    public bool IsUntyped { get; init; }
+
     /// <summary>Returns all non-empty documents with their starting lines.</summary>
     public List<(JsonNode Root, long Line)> Compose()
     {
@@ -114,6 +117,11 @@ internal sealed class YamlComposer
         {
             throw Reject(first.Start, $"the document holds more than {DocumentReader.ValueCountMax} values, which is"
                 + " more than the server accepts", "split it up");
+        }
+
+        if (IsUntyped && first is NodeEvent { Tag: { IsEmpty: false, IsNonSpecific: false, IsLocal: true } tag })
+        {
+            throw Reject(first.Start, $"the tag {tag.Value} is not supported", "write the final value without it");
         }
 
         if (path?.Length > PathLengthMax) path = null;
@@ -229,6 +237,7 @@ internal sealed class YamlComposer
         }
 
         var value = YamlScalars.Resolve(scalar.Value, out var isFinite);
+        if (IsUntyped) return value is null && isFinite ? null : JsonValue.Create(scalar.Value);
         if (!isFinite)
         {
             throw Reject(

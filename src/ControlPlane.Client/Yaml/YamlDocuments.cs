@@ -16,12 +16,24 @@ public static class YamlDocuments
     /// </param>
     /// <param name="file">The file name for error messages.</param>
     /// <exception cref="ManifestException">The file cannot be parsed.</exception>
-    public static IReadOnlyList<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file)
+    public static IReadOnlyList<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file) => Read(utf8, file, false);
+
+    /// <inheritdoc cref="Read(ReadOnlySpan{byte}, string)"/>
+    public static IReadOnlyList<ManifestDocument> Read(string text, string file) => Read(text, file, false);
+
+    /// <summary>
+    /// Parses a file that is not a manifest. Unquoted YAML values such as <c>no</c> and <c>1.10</c> stay strings.
+    /// </summary>
+    /// <inheritdoc cref="Read(ReadOnlySpan{byte}, string)"/>
+    public static IReadOnlyList<ManifestDocument> ReadUntyped(ReadOnlySpan<byte> utf8, string file) =>
+        Read(utf8, file, isUntyped: true);
+
+    private static List<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file, bool isUntyped)
     {
-        if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file);
+        if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file, isUntyped);
         try
         {
-            var documents = Read(text, file);
+            var documents = Read(text, file, isUntyped);
             if (!documents.Any(document => HasReplacement(document.Root))) return documents;
         }
         catch (ManifestException broken) when (text.Split('\n').Any(HasReplacementOutsideComment))
@@ -32,13 +44,13 @@ public static class YamlDocuments
         throw NotUtf8(text, file, null);
     }
 
-    /// <inheritdoc cref="Read(ReadOnlySpan{byte}, string)"/>
-    public static IReadOnlyList<ManifestDocument> Read(string text, string file)
+    private static List<ManifestDocument> Read(string text, string file, bool isUntyped)
     {
         // Each of several concatenated files may have a byte order mark.
         text = text.TrimStart('\uFEFF').Replace("\n\uFEFF", "\n", StringComparison.Ordinal);
         JsonException? notJson = null;
-        if (text.AsSpan().TrimStart() is ['{', ..] or ['/', '/' or '*', ..])
+        var start = text.AsSpan().TrimStart();
+        if (start is ['{', ..] or ['/', '/' or '*', ..] || (isUntyped && start is ['[', ..]))
         {
             try
             {
@@ -54,7 +66,7 @@ public static class YamlDocuments
 
         try
         {
-            return ReadYaml(text, file);
+            return ReadYaml(text, file, isUntyped);
         }
         catch (ManifestException) when (notJson is not null)
         {
@@ -69,7 +81,7 @@ public static class YamlDocuments
     public static string Write(JsonNode? document, bool sortKeys = false) => YamlWriter.Write(document, sortKeys);
 
     // Accepts YAML 1.2 and kubectl's dialect. If both fail, report the error of the parser that got further.
-    private static List<ManifestDocument> ReadYaml(string text, string file)
+    private static List<ManifestDocument> ReadYaml(string text, string file, bool isUntyped)
     {
         try
         {
@@ -87,11 +99,12 @@ public static class YamlDocuments
             }
         }
 
-        List<ManifestDocument> Compose(bool isLibYaml) => [.. new YamlComposer(text, file, isLibYaml).Compose().Select(
-            (found, i) => new ManifestDocument(found.Root, file, found.Line)
-            {
-                Positions = PositionsIn(text, file, isLibYaml, i),
-            })];
+        List<ManifestDocument> Compose(bool isLibYaml) =>
+            new YamlComposer(text, file, isLibYaml) { IsUntyped = isUntyped }.Compose().Select(
+                (found, i) => new ManifestDocument(found.Root, file, found.Line)
+                {
+                    Positions = PositionsIn(text, file, isLibYaml, i),
+                }).ToList();
     }
 
     private static bool HasReplacement(JsonNode? node) => node switch

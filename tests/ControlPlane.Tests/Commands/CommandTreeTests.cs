@@ -11,8 +11,8 @@ public sealed class CommandTreeTests
     [Theory]
     [InlineData("aply -f x", "error: unknown command \"aply\"; did you mean \"apply\"?\nSee 'controlplane --help'.\n")]
     [InlineData("", "error: missing command; available commands: apply, get, describe, explain-pending, "
-        + "plan, simulate, delete, logs, watch, workflow, "
-        + "dashboard, token, user, member, move-leader, snapshot, completion, version\n"
+        + "plan, simulate, delete, logs, watch, workflow, import, "
+        + "dashboard, token, user, feature, member, move-leader, snapshot, completion, version\n"
         + "See 'controlplane --help'.\n")]
     [InlineData("get pods --outptu json",
         "error: unknown option \"--outptu\"; did you mean \"--output\"?\nSee 'controlplane get --help'.\n")]

@@ -1,0 +1,109 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Importing.Pods;
+using ControlPlane.Importing.Sources;
+using static ControlPlane.Importing.Pods.ManifestParts;
+
+namespace ControlPlane.Importing.Compose;
+
+/// <summary>Converts the ports, host names and DNS settings of a Compose service.</summary>
+internal static partial class ComposeNetwork
+{
+    private const int RangeLengthMax = 100;
+
+    /// <summary>Returns a headless Service for each of its names, and a load balancer for published ports.</summary>
+    /// <param name="aliases">The names that the links of other services give it.</param>
+    public static List<JsonObject> Read(ImportedContainer main, SourceField service, IEnumerable<string> aliases)
+    {
+        var (pod, mode) = (main.Pod, service["network_mode"].Or(service["net"]));
+        if (mode.Text == "host") pod.UseHostNetwork();
+        else if (mode.Text is not ("bridge" or "default")) mode.LeaveOut("each pod has its own network");
+        ReadResolver(pod, service);
+        var names = service["networks"].IsObject
+            ? service["networks"].Members.SelectMany(network => network["aliases"].Texts) : [];
+        names = [service.Name, .. service["container_name"].Texts, .. service["hostname"].Texts, .. names, .. aliases];
+        foreach (var name in names.Where(name => NameFor(name) != name.ToLowerInvariant()))
+        {
+            service.Warn($"the host name \"{name}\" becomes {NameFor(name)}; change what connects to it");
+        }
+
+        // Without a cluster IP, a name resolves to the pods, so all ports are reachable as they are in Compose.
+        var services = names.Select(name => NameFor(name)).Distinct().Select(name =>
+            pod.ToService(name, []).Set("spec.clusterIP", "None").Set("spec.publishNotReadyAddresses", true)).ToList();
+        if (mode.Text == "host") return services;
+        var published = service["ports"].Items.Concat(service["expose"].Items).SelectMany(port => ReadPort(main, port))
+            .DistinctBy(port => port.ToJsonString()).ToList();
+        return published.Count == 0 ? services
+            : [.. services, pod.ToService($"{pod.Name}-published", published).Set("spec.type", "LoadBalancer")];
+    }
+
+    // Returns the ports for the load balancer.
+    private static IEnumerable<JsonObject> ReadPort(ImportedContainer main, SourceField port)
+    {
+        var text = !port.IsObject ? port.Text ?? "" : $"{port["host_ip"].Text}:{port["published"].Text}:"
+            + $"{port["target"].Required}/{port["protocol"].Text ?? "tcp"}";
+        var parts = PortSyntax().Match(text.Trim()).Groups;
+        var (outer, inner) = (RangeOf(parts["published"]), RangeOf(parts["target"]));
+        if (inner.Length is 0 or > RangeLengthMax)
+        {
+            port.LeaveOut($"\"{text}\" is not [[IP:]PORT:]PORT[/PROTOCOL], with at most {RangeLengthMax} ports");
+            yield break;
+        }
+
+        var protocol = parts["protocol"].Success ? parts["protocol"].Value.ToUpperInvariant() : "TCP";
+        var address = parts["address"].Value.Trim('[', ']');
+        if (outer.Length != inner.Length && port.Path.Contains(".ports"))
+        {
+            port.Warn("left out: a random host port; name one, or use kubectl port-forward");
+        }
+
+        foreach (var (index, target) in inner.Index())
+        {
+            var own = Map(("containerPort", target), ("protocol", protocol));
+            if (outer.Length == inner.Length && address is "" or "0.0.0.0" or "::")
+            {
+                yield return Map(("name", $"{protocol.ToLowerInvariant()}-{outer[index]}"), ("port", outer[index]),
+                    ("targetPort", target), ("protocol", protocol));
+            }
+            // A load balancer would expose a port that is meant for one address on all of them.
+            else if (outer.Length == inner.Length) own.Set("hostPort", outer[index]).Set("hostIP", address);
+            main.Json.Include("ports", own);
+        }
+    }
+
+    private static int[] RangeOf(Group ends) =>
+        ends.Captures.Select(end => int.Parse(end.ValueSpan)).ToList() is [> 0 and var first, ..] numbers
+            ? [.. Enumerable.Range(first, Math.Max(0, numbers[^1] - first + 1))] : [];
+
+    private static void ReadResolver(ImportedPod pod, SourceField service)
+    {
+        if (service["hostname"].Text is { } hostname) pod.Spec.Default("hostname", NameFor(hostname));
+        foreach (var server in service["dns"].Texts) pod.Spec.Include("dnsConfig.nameservers", server);
+        foreach (var domain in service["dns_search"].Texts) pod.Spec.Include("dnsConfig.searches", domain);
+        foreach (var option in service["dns_opt"].Texts.Select(text => text.Split(':', 2)))
+        {
+            pod.Spec.Include("dnsConfig.options", Map(("name", option[0]), ("value", option.ElementAtOrDefault(1))));
+        }
+
+        foreach (var (key, value, field) in service["extra_hosts"].Pairs())
+        {
+            if ((value is null ? key.Split(':', 2) : [key, value]) is [var host, var text]
+                && IPAddress.TryParse(text.Trim(), out var address)
+                && ObjectNames.Dns1123SubdomainProblem(host.ToLowerInvariant()) is null)
+            {
+                pod.Spec.Include(
+                    "hostAliases", Map(("ip", $"{address}"), ("hostnames", ListOf(host.ToLowerInvariant()))));
+            }
+            else field.LeaveOut("a host alias needs a DNS name and an IP address");
+        }
+    }
+
+    [GeneratedRegex("""
+        \A(((?<address>.*):)? ((?<published>[0-9]{1,5})(-(?<published>[0-9]{1,5}))?)? :)?
+        (?<target>[0-9]{1,5})(-(?<target>[0-9]{1,5}))? (/(?<protocol>\w+))?\z
+        """, RegexOptions.IgnorePatternWhitespace)]
+    private static partial Regex PortSyntax();
+}

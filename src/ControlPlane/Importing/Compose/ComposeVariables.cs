@@ -1,0 +1,93 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Importing.Sources;
+
+namespace ControlPlane.Importing.Compose;
+
+/// <summary>Compose's variable substitution and its <c>.env</c> files. A value is never scanned twice.</summary>
+internal sealed partial class ComposeVariables(Func<string, string?> lookup)
+{
+    private const int DepthMax = 16;
+
+    // In an env file, each line can double the length of the previous one.
+    private const int SubstitutedCharsMax = 4 << 20;
+
+    private readonly HashSet<SourceField> _incomplete = [];
+    private long _substitutedChars;
+
+    public string? this[string name] => lookup(name);
+
+    /// <summary>Returns whether the field's value uses a variable that is not set.</summary>
+    public bool IsIncomplete(SourceField field) => field.Value is not null && _incomplete.Contains(field);
+
+    public string Substitute(SourceField field, string text) => Substitute(field, text, 0);
+
+    /// <summary>Returns the variables of an env file in order, or null if the file cannot be read.</summary>
+    /// <param name="field">Where to report problems.</param>
+    public OrderedDictionary<string, string>? ReadFile(SourceField field, string path)
+    {
+        if (SourceFiles.ReadReferenced(path) is not { } content) return null;
+        if (!TextEncodings.TryDecode(content, out var text)) throw field.Error($"save {path} as UTF-8");
+        text = text.TrimStart('\uFEFF').Replace("\r\n", "\n");
+        var values = new OrderedDictionary<string, string>();
+        var known = new ComposeVariables(name => lookup(name) ?? values.GetValueOrDefault(name));
+        foreach (Match line in EnvLine().Matches(text))
+        {
+            if (line.Groups["invalid"].Success)
+            {
+                throw field.Error($"line {text.AsSpan(0, line.Index).Count('\n') + 1} of {path} must be NAME=VALUE");
+            }
+
+            if (line.Groups["name"].Value is not [_, ..] name) continue;
+            var value = !line.Groups["value"].Success ? lookup(name) : line.Groups["value"].Value switch
+            {
+                ['\'', .. var quoted, _] => quoted.Replace(@"\'", "'"),
+                ['"', .. var quoted, _] => known.Substitute(field, Escape().Replace(quoted, Unescape)),
+                var plain => known.Substitute(field, plain.Split(" #")[0].Trim()),
+            };
+            if (value is not null) values[name] = value;
+        }
+
+        return values;
+
+        static string Unescape(Match escape) =>
+            escape.Value[1] switch { 'n' => "\n", 'r' => "\r", 't' => "\t", '$' => "$$", var other => $"{other}" };
+    }
+
+    private string Substitute(SourceField field, string text, int depth) => Reference().Replace(text, match =>
+    {
+        if (match.Value == "$$") return "$";
+        if (match.Value == "${" || depth > DepthMax) throw field.Invalid("has an invalid ${…}; write $$ for a $");
+        var (name, rule, rest) = (match.Groups["name"].Value, match.Groups["rule"].Value, match.Groups["rest"].Value);
+        var value = lookup(name) is "" && rule.StartsWith(':') ? null : lookup(name);
+        if ((_substitutedChars += value?.Length ?? 0) > SubstitutedCharsMax)
+        {
+            throw field.Error($"variables expand to more than {SubstitutedCharsMax >> 20} MiB; shorten {name}");
+        }
+
+        if (rule.EndsWith('+')) return value is null ? "" : Substitute(field, rest, depth + 1);
+        if (value is not null) return value;
+        if (rule.EndsWith('-')) return Substitute(field, rest, depth + 1);
+        if (rule.EndsWith('?')) throw field.Error($"needs the variable {name} ({rest}); export it, or set it in .env");
+        field.Warn($"the variable {name} is not set and counts as empty; export it, or set it in .env");
+        _incomplete.Add(field);
+        return "";
+    });
+
+    [GeneratedRegex("""
+        \$\$ | \$(?<name>[A-Za-z_][A-Za-z0-9_]*)
+        | \$\{(?<name>\w+) ((?<rule>:?[-+?]) (?<rest>(?>([^{}]+ | (?<open>\{) | (?<-open>\}))*)))? \} | \$\{
+        """, RegexOptions.IgnorePatternWhitespace)]
+    private static partial Regex Reference();
+
+    [GeneratedRegex("""
+        ^(?>[\ \t]*) (export[\ \t]+)?
+        ((?<name>[\w.\[\]-]+) (?>[\ \t]*)
+          ([=:](?>[\ \t]*) (?<value>(?>'(\\'|[^'])*' | "(\\[\s\S]|[^"\\])*" | (?!['"]).*)))?)?
+        [\ \t]* (\#.*)? $ | ^(?<invalid>.+)
+        """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Multiline)]
+    private static partial Regex EnvLine();
+
+    [GeneratedRegex("""\\[nrt$"\\]""")]
+    private static partial Regex Escape();
+}

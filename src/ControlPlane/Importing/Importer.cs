@@ -1,0 +1,179 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Importing.Compose;
+using ControlPlane.Importing.Schedulers;
+using ControlPlane.Importing.Sources;
+
+namespace ControlPlane.Importing;
+
+/// <summary>
+/// Detects the formats of files, converts them, and validates the manifests by the server's rules. It only reads local
+/// files. Add all files, then call <see cref="Complete"/> once.
+/// </summary>
+/// <param name="environment">Looks up the variables that Compose files refer to.</param>
+internal sealed class Importer(Func<string, string?> environment)
+{
+    private static readonly string[] AppFields = ["cmd", "args", "container", "containers", "cpus", "mem", "instances"];
+
+    private readonly OrderedDictionary<string, (JsonObject Manifest, string File)> _manifests = [];
+    private readonly List<SourceField> _documents = [];
+    private readonly List<ImportedJob> _jobs = [];
+
+    public List<string> Warnings { get; } = [];
+
+    /// <summary>If there are any, the manifests are incomplete.</summary>
+    public List<string> Errors { get; } = [];
+
+    /// <summary>Adds files, and the JSON and YAML files in directories and their subdirectories.</summary>
+    public void AddPaths(IReadOnlyList<string> paths)
+    {
+        var files = paths.SelectMany(path => !Directory.Exists(path) ? [path]
+            : FilesIn(new(path)).Select(file => Path.Join(path, Path.GetRelativePath(path, file)))).Distinct().ToList();
+        var known = files.ToHashSet();
+        foreach (var file in files.Except(files.Select(OverrideOf)))
+        {
+            Try(() =>
+            {
+                if (file != "-" && !File.Exists(file)) throw new ImportException($"{file}: no such file or directory");
+                if (file.EndsWith(".aurora"))
+                {
+                    throw new ImportException($"{file}: this is Python, which is not run; import the output of: "
+                        + "aurora job inspect --write-json");
+                }
+
+                var documents = SourceFiles.ReadDocuments(file);
+                if (known.Contains(OverrideOf(file)))
+                {
+                    documents = [.. documents, .. SourceFiles.ReadDocuments(OverrideOf(file))];
+                    if (documents.Count > 1) documents = [documents.Aggregate((a, b) => ComposeMerge.Merge(a, b)!)];
+                }
+                else if (File.Exists(OverrideOf(file))) Warnings.Add($"{OverrideOf(file)}: not merged; name it too");
+                foreach (var document in documents) Add(document, file, isOptional: !paths.Contains(file));
+            });
+        }
+    }
+
+    /// <param name="isOptional">Whether an unknown format is only a warning.</param>
+    public void Add(JsonNode document, string file, bool isOptional = false) => Try(() =>
+    {
+        if (document is JsonObject fields && ComposeImport.Matches(fields))
+        {
+            var compose = new ComposeImport(fields, file, Warnings, environment);
+            Collect(compose.Convert(), file);
+            _documents.Add(compose.Project);
+            return;
+        }
+
+        var root = new SourceField(document, file, Warnings);
+        Convert(root, isOptional);
+        _documents.Add(root);
+    });
+
+    /// <summary>Joins the jobs of all files, warns of the fields that nothing has read, and returns all.</summary>
+    public List<JsonObject> Complete()
+    {
+        Try(() =>
+        {
+            foreach (var group in JobGraph.Groups(_jobs)) Try(() => Collect(JobGraph.Convert(group), group[0].Id.File));
+        });
+        foreach (var document in Errors.Count == 0 ? _documents : [])
+        {
+            if (document.Unread.ToList() is [_, ..] paths) document.Warn($"left out: {string.Join(", ", paths)}");
+        }
+
+        return [.. _manifests.Values.Select(entry => entry.Manifest)];
+    }
+
+    private void Convert(SourceField item, bool isOptional)
+    {
+        const string Unknown = "not a Marathon app, group or pod (id), a Chronos job (name, command), a Metronome job "
+            + "(id, run), an Aurora job (task) or a Compose file (services)";
+        if (item.IsList) item.Items.ForEach(one => Convert(one, isOptional));
+        else if (Has("run") && item["run"].IsObject) _jobs.Add(MetronomeImport.Convert(item));
+        else if (Has("task") && item["task"].IsObject) Collect(new AuroraImport(item).Convert(), item.File);
+        else if (Has("name") && !Has("id") && Has("command", "schedule", "parents", "container"))
+        {
+            _jobs.Add(ChronosImport.Convert(item));
+        }
+        else if (Has(AppFields) || (item.IsObject && MarathonImport.IsGroup(item)))
+        {
+            Collect(MarathonImport.Convert(item), item.File);
+        }
+        // The envelopes of the schedulers' REST APIs.
+        else if (Has("app", "jobs")) Convert(item["app"].Or(item["jobs"]), isOptional);
+        else if (isOptional) item.LeaveOut(Unknown);
+        else
+        {
+            throw item.Error(Has("apiVersion") ? "is already a manifest; use: controlplane apply"
+                : $"{Unknown}; for a Heroku app (app.json, Procfile), use: controlplane deploy");
+        }
+
+        bool Has(params string[] names) => item.IsObject && names.Any(name => item[name].Exists);
+    }
+
+    private void Collect(IEnumerable<JsonObject> manifests, string file)
+    {
+        foreach (var manifest in manifests)
+        {
+            var key = $"{manifest.Text("kind")} {manifest.Text("metadata", "name")}";
+            if (_manifests.TryAdd(key, (manifest, file)))
+            {
+                Errors.AddRange(ProblemsOf(manifest).Select(problem => $"{file}: the {key} is invalid: {problem}"));
+            }
+            else if (!JsonNode.DeepEquals(manifest, _manifests[key].Manifest))
+            {
+                Errors.Add($"{file}: {_manifests[key].File} already has a different {key}; rename one, or import "
+                    + "them separately for two namespaces");
+            }
+        }
+    }
+
+    private static IEnumerable<string> ProblemsOf(JsonObject manifest)
+    {
+        var document = JsonNode.Parse(manifest.ToJsonString())!.AsObject();
+        var kind = GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind"));
+        var resource = KindTable.Served.All.First(served => served.Kind == kind);
+        try
+        {
+            DocumentReader.Clean(document, resource, FieldValidation.Strict, [], new List<string>());
+        }
+        catch (ApiException invalid)
+        {
+            return [invalid.Message];
+        }
+
+        document.Metadata()["namespace"] = "default";
+        CanonicalForm.Apply(document, resource);
+        KindTable.RulesOf(resource).Default(document);
+        KindTable.RulesOf(resource).PrepareForCreate(document, new(default, $"{Guid.Empty}", User: ""));
+        return ObjectValidation.Validate(document, null, resource, null).All
+            .Select(error => $"{error.Field}: {error.Message}");
+    }
+
+    // Skips hidden entries, and links to directories, which can form a cycle.
+    private static IEnumerable<string> FilesIn(DirectoryInfo directory) => directory.EnumerateFileSystemInfos()
+        .Where(entry => entry.Name is not (['.', ..] or "node_modules"))
+        .OrderBy(entry => entry.Name, StringComparer.Ordinal)
+        .SelectMany(entry => entry is DirectoryInfo inner ? inner.LinkTarget is null ? FilesIn(inner) : []
+            : entry.Extension.ToLowerInvariant() is ".json" or ".yaml" or ".yml" ? [entry.FullName] : []);
+
+    private static string OverrideOf(string file) => Path.ChangeExtension(file, $"override{Path.GetExtension(file)}");
+
+    private void Try(Action convert)
+    {
+        try
+        {
+            convert();
+        }
+        catch (Exception error) when (
+            error is ImportException or ManifestException or IOException or UnauthorizedAccessException)
+        {
+            Errors.Add(error.Message);
+        }
+    }
+}

@@ -1,0 +1,154 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Harness;
+using ControlPlane.Importing;
+using ControlPlane.Importing.Sources;
+using ControlPlane.Tests.Architecture;
+using ControlPlane.Tests.InMemory;
+
+namespace ControlPlane.Tests.Importing;
+
+public sealed class ImporterTests
+{
+    private static readonly string Home = Path.Combine(Repository.Root, "tests/ControlPlane.Tests/Importing/Files");
+
+    public static TheoryData<string> Files => ["marathon.json", "jobs.json", "aurora.json", "compose.yaml"];
+
+    [Theory]
+    [MemberData(nameof(Files))]
+    public void A_file_yields_its_golden_manifests_and_the_server_accepts_them(string file)
+    {
+        var (result, golden) = (Import(Read(file)), Path.Combine(Home, Path.ChangeExtension(file, "golden")));
+        Assert.Empty(result.Errors);
+        var actual = string.Concat(result.Warnings.Distinct().Select(line => $"# {line}\n")) + result.Yaml;
+        if (Environment.GetEnvironmentVariable("UPDATE_GOLDEN") == "1") File.WriteAllText(golden, actual);
+        Assert.Equal(File.ReadAllText(golden), actual);
+        var api = new TestApi();
+        foreach (var manifest in result.Manifests)
+        {
+            api.Create(KindTable.Served.All.First(kind => kind.Kind.Kind == manifest.Text("kind")), manifest);
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Files))]
+    public void Every_value_affects_the_manifests_or_is_named_and_so_is_every_unknown_field(string file)
+    {
+        var (document, silent) = (Read(file), new List<string>());
+        var original = Import(document).Yaml;
+        foreach (var node in Below(document).Where(node => node is not JsonArray).ToList())
+        {
+            var path = node.GetPath().Replace("['", ".").Replace("']", "").TrimStart('$', '.');
+            JsonNode changed = $"{node}" switch { "true" => "false", "false" => "true", var text => $"{text}1" };
+            if (node is JsonObject) ((changed = node.DeepClone())["novel"], path) = ("1", $"{path}.novel");
+            var result = ImportWith(document, node, changed);
+            var isNamed = result.Warnings.SelectMany(line => line.Split([": ", ", "], StringSplitOptions.None))
+                .Any(named => named == path || path.StartsWith($"{named}.") || path.StartsWith($"{named}["));
+            if (!isNamed && result.Errors.Count == 0 && result.Yaml == original) silent.Add(path);
+        }
+
+        Assert.True(silent.Count == 0, string.Join('\n', silent));
+    }
+
+    [Theory(Explicit = true)]
+    [MemberData(nameof(Files))]
+    public void A_wrong_value_anywhere_yields_manifests_or_an_error_that_names_the_file(string file)
+    {
+        var document = Read(file);
+        string[] values = ["null", "\"\"", "\" \"", "[]", "[null]", "{}", "-1", "1e15", "\"/:\\u0000\\n$${\""];
+        foreach (var node in Below(document).ToList())
+        {
+            foreach (var value in values)
+            {
+                Assert.All(ImportWith(document, node, JsonNode.Parse(value)).Errors,
+                    error => Assert.StartsWith("input: ", error));
+            }
+        }
+    }
+
+    [Fact]
+    public void Values_reach_the_process_unchanged()
+    {
+        string[] parts = ["$", "$(HOST)", "(", "'", "\"", "\n", "\n---\n", ": ", " #", " ", "\t", "\r", "\\", "\u2028"];
+        var (random, known) = (new Random(1), new Dictionary<string, string> { ["HOST"] = "expanded" });
+        for (var round = 0; round < 200; round++)
+        {
+            var text = string.Concat(random.GetItems(parts, random.Next(1, 6)));
+            var app = new JsonObject { ["id"] = text, ["cmd"] = text, ["env"] = new JsonObject { ["A"] = text } };
+            var container = ContainerOf(Assert.Single(YamlDocuments.Read(Import(app).Yaml, "output")).Root);
+            Assert.Equal(["/bin/sh", "-c", text, text], container.Texts("command")
+                .Append(container.Items("env").Last().Text("value")).Select(x => VariableExpansion.Expand(x, known)));
+        }
+    }
+
+    [Theory]
+    [InlineData("{id: a, cmd: x, mem: '1,5'}", "mem: \"1,5\" must be a number")]
+    [InlineData("{id: a, cpus: 1}", "neither an image nor a command")]
+    [InlineData("[{id: a/b, cmd: x}, {id: a-b, cmd: y}]", "already has a different Deployment a-b")]
+    [InlineData("{name: a, command: x, schedule: R/soon/PT1H}", "the start \"soon\"")]
+    [InlineData("[{name: a, command: x, parents: [b]}, {name: b, command: x, parents: [a]}]", "a after b after a")]
+    [InlineData("[{name: a, command: x, schedule: R//P1D}, {name: b, command: x, schedule: R//P2D},"
+        + " {name: c, command: x, parents: [a, b]}]", "their schedules differ")]
+    [InlineData("services: {a: {image: '${TAG:?choose one}'}}", "needs the variable TAG (choose one)")]
+    [InlineData("services: {a: {extends: a}}", "forms a cycle")]
+    [InlineData("services: {a: {image: i, command: 'echo \"a'}}", "not closed")]
+    [InlineData("{name: a, buildpacks: []}", "controlplane deploy")]
+    public void An_error_names_its_cause(string input, string cause) =>
+        Assert.Contains(cause, Assert.Single(Import(YamlDocuments.Read(input, "input")[0].Root).Errors));
+
+    [Fact]
+    public void A_directory_is_imported_with_its_override_env_and_mounted_files()
+    {
+        using var scratch = new Scratch();
+        File.WriteAllText(scratch["package.json"], """{"name": "unrelated"}""");
+        File.WriteAllText(scratch["base"], "services: {base: {image: 'i:${TAG}', environment: [A=base, B=base]}}");
+        File.WriteAllText(scratch["compose.yml"],
+            "services: {a: {extends: {file: base, service: base}, env_file: .env, volumes: ['./base:/b']}}");
+        File.WriteAllText(scratch["compose.override.yml"], "services: {a: {environment: {B: override}}}");
+        File.WriteAllText(scratch[".env"], "# note\r\nexport TAG=7 # note\r\n\r\nC=\"$TAG\\n\"\r\nD='$TAG\n#'\nE=\n");
+        var importer = new Importer(_ => null);
+        importer.AddPaths([scratch.DirectoryPath]);
+        var manifests = importer.Complete();
+
+        Assert.Empty(importer.Errors);
+        Assert.Contains(importer.Warnings, line => line.Contains("package.json: left out"));
+        Assert.Equal(File.ReadAllText(scratch["base"]), manifests[0].Text("data", "content"));
+        Assert.Equal("i:7", ContainerOf(manifests[^1]).Text("image"));
+        Assert.Equal(["TAG=7", "C=7\n", "D=$TAG\n#", "E=", "A=base", "B=override"],
+            ContainerOf(manifests[^1]).Items("env").Select(variable => $"{variable["name"]}={variable["value"]}"));
+    }
+
+    private static JsonObject ContainerOf(JsonNode workload) =>
+        workload.Items("spec", "template", "spec", "containers").Single();
+
+    private static JsonNode Read(string file) => SourceFiles.ReadDocuments(Path.Combine(Home, file))[0];
+
+    private static IEnumerable<JsonNode> Below(JsonNode node) =>
+        ((node as JsonObject)?.Select(member => member.Value) ?? node as JsonArray ?? [])
+            .OfType<JsonNode>().SelectMany(child => Below(child).Prepend(child));
+
+    private static Result ImportWith(JsonNode document, JsonNode node, JsonNode? replacement)
+    {
+        var parent = node.Parent!;
+        var index = parent is JsonObject fields ? fields.IndexOf(node.GetPropertyName()) : node.GetElementIndex();
+        parent[index] = replacement;
+        var result = Import(document);
+        parent[index] = node;
+        return result;
+    }
+
+    private static Result Import(JsonNode document)
+    {
+        var importer = new Importer(name => name == "SET" ? "${value}" : null);
+        importer.Add(document.DeepClone(), "input");
+        return new(importer.Complete(), importer.Warnings, importer.Errors);
+    }
+
+    private sealed record Result(List<JsonObject> Manifests, List<string> Warnings, List<string> Errors)
+    {
+        public string Yaml => string.Join("---\n", Manifests.Select(manifest => YamlDocuments.Write(manifest)));
+    }
+}
