@@ -1,5 +1,7 @@
 using System.Text.RegularExpressions;
+using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
+using ControlPlane.Tests.Agent.Images;
 using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance;
@@ -23,10 +25,31 @@ public sealed partial class ManualTests
     [SlowFact(budgetSeconds: 180)]
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
-    // The first command starts a server, and at most one other ends with an ampersand.
-    private static async Task RunAsync(string page, string version)
+    [SlowFact(budgetSeconds: 180)]
+    public async Task Deploying_prints_what_the_page_shows()
     {
-        var steps = ConsoleBlock().Matches(Repository.Read(page))
+        using var hub = new FakeRegistry();
+        hub.Add("library/busybox", BusyBoxImage.Build());
+        var (server, address) = await hub.ServeAsync();
+        await using var serving = server;
+        await RunAsync("docs/guides/deploy.md", Kubectl.Newest,
+            (_, environment) => environment["CONTROLPLANE_REGISTRIES"] = $"docker.io=http://{address}");
+    }
+
+    [SlowFact(budgetSeconds: 120)]
+    public Task The_registry_prints_what_the_page_shows()
+    {
+        Assert.SkipWhen(TestImage.FindBinary("skopeo") is null, "skopeo is not installed");
+        return RunAsync("docs/guides/registry.md", Kubectl.Newest,
+            (scratch, _) => BusyBoxImage.Build().Save(scratch["busybox.tar"], "busybox:latest"));
+    }
+
+    // The first command starts a server, and at most one other ends with an ampersand.
+    private static async Task RunAsync(
+        string page, string version, Action<Scratch, Dictionary<string, string>>? prepare = null)
+    {
+        var httpPort = Scratch.FreePorts(1)[0];
+        var steps = ConsoleBlock().Matches(Repository.Read(page).Replace(":8000", $":{httpPort}"))
             .SelectMany(block => Prompt().Split(block.Groups["text"].Value).Skip(1))
             .Select(step => step.Split('\n', StringSplitOptions.RemoveEmptyEntries))
             .Select(lines => (Command: lines[0], Output: lines[1..])).ToList();
@@ -44,12 +67,16 @@ public sealed partial class ManualTests
             ["HOME"] = scratch["home"],
             // Override the inherited values, so that only the page's commands select the cluster and the runtime.
             ["KUBECONFIG"] = "",
+            ["no_proxy"] = "*",
             ["CONTROLPLANE_RUNTIME"] = "",
         };
 
+        prepare?.Invoke(scratch, environment);
+
         // The default ports may be in use.
         await using var dev = BinaryProcess.Start("bash", scratch.DirectoryPath, environment,
-            ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0"]);
+            ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 "
+                + $"--ingress-listen 127.0.0.1:{httpPort} --ingress-tls-listen 127.0.0.1:0"]);
         await dev.WaitForLineAsync("Dashboard: ", Deadline);
         AssertPrints(steps[0].Command, steps[0].Output, dev.Output);
 

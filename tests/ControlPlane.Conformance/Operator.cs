@@ -118,7 +118,7 @@ internal sealed class Operator : IAsyncDisposable
 
     private static int Number(string name) => int.Parse(name[1..]);
 
-    private string ApiAddress(string name) => $"127.0.0.1:{_ports[(2 * Number(name)) - 2]}";
+    public string ApiAddress(string name) => $"127.0.0.1:{_ports[(2 * Number(name)) - 2]}";
 
     private async Task<string> KubeConfigAsync(string server)
     {

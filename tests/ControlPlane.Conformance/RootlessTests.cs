@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Images;
 
@@ -163,9 +164,30 @@ public sealed class RootlessTests : IAsyncLifetime
         }
     }
 
-    private async Task<BinaryProcess> StartDevAsync()
+    [SlowFact(budgetSeconds: 120)]
+    public async Task Two_versions_of_a_directory_are_deployed_and_served_at_the_printed_URL()
     {
-        var dev = Start([_binary, .. Dev]);
+        BusyBoxImage.Build().Save(_scratch["base.tar"], "busybox");
+        var site = Directory.CreateDirectory($"{Home}/My Site").FullName;
+        await using var dev =
+            await StartDevAsync("--ingress-listen", "127.0.0.1:0", "--ingress-tls-listen", "127.0.0.1:0");
+        foreach (var page in (string[])["first", "second"])
+        {
+            File.WriteAllText($"{site}/index.html", page);
+            var printed = await RunAsync(
+                null, "deploy", site, "--from", "../base.tar", "--command", "busybox httpd -f -p $PORT");
+            var url = printed.Split("Deployed: ")[^1].Trim();
+            Assert.StartsWith("http://my-site.localhost:", url);
+            Assert.Equal(page, (await TryAsync(null, "curl", "-s", "--noproxy", "*", url)).Output);
+        }
+
+        dev.Interrupt();
+        Assert.Equal(0, await dev.WaitForExitAsync(Timeout));
+    }
+
+    private async Task<BinaryProcess> StartDevAsync(params string[] flags)
+    {
+        var dev = Start([_binary, .. Dev, .. flags]);
         await dev.WaitForLineAsync("Ready: ", Timeout);
         return dev;
     }

@@ -76,7 +76,11 @@ internal sealed partial record AppVersion(
             ["minReadySeconds"] = process == Procfile.Web ? 1 : 3,
             ["template"] = NewTemplate(process),
         });
-        foreach (var (key, value) in Flags) deployment.Metadata().ObjectOrNew("annotations")[key] = value;
+        var annotations = deployment.Metadata().ObjectOrNew("annotations");
+        foreach (var (key, value) in Flags) annotations[key] = value;
+
+        // For when the command is interrupted before it can roll back.
+        if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
         SetVersion(deployment.Object("spec", "template")!, process);
         return deployment;
     }

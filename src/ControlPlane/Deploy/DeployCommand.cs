@@ -100,7 +100,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
         string? ValueOf(Option option) => flags.GetValueOrDefault(AnnotationOf(option));
 
         var port = await PortAsync(ValueOf(_port), cluster, stop);
-        var from = ValueOf(_from) ?? DefaultBaseOf(processes);
+        var from = flags[AnnotationOf(_from)] = ValueOf(_from) ?? DefaultBaseOf(processes);
         var registry = parsed.GetValue(_registry)?.TrimEnd('/') ?? $"{ImageTag.RegistryHost}/{cluster.Namespace}";
         var target = ImagePushCommand.ParseName(_registry.Name, $"{registry}/{name}");
         if (target.Registry == ImageReference.DockerHub && !registry.Contains(ImageReference.DockerHub))

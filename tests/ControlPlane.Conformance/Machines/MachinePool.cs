@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Harness;
+using ControlPlane.Security;
 using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Conformance.Machines;
@@ -30,6 +31,11 @@ internal sealed class MachinePool : IAsyncDisposable
     /// <summary>The time without a heartbeat after which a node is unreachable.</summary>
     public string NodeGracePeriod { get; init; } = "8s";
 
+    public int ServerCount { get; set; } = 1;
+
+    /// <summary>The servers by name: <c>s</c>, <c>s2</c>, <c>s3</c> and so on.</summary>
+    public Dictionary<string, BinaryProcess> Servers { get; } = [];
+
     public BinaryProcess Server => _servers.OfType<BinaryProcess>().Single();
 
     public string KubeConfig => Scratch["kubeconfig"];
@@ -55,17 +61,10 @@ internal sealed class MachinePool : IAsyncDisposable
         var host = AddressOf(254);
         await ShellAsync($"ip link add {Switch} address 0a:00:00:00:00:01 up type bridge;"
             + $"ip address add {host}/24 dev {Switch};"
-            + $"'{BinaryProcess.BinaryPath}' init --data server --hosts {host};"
-            + $"sed 's|server: .*|server: https://{host}:{_port}|' server/kubeconfig > kubeconfig");
+            + $"'{BinaryProcess.BinaryPath}' init --data server --hosts {host}");
         var (registry, mirror) = await Registry.ServeAsync(IPAddress.Parse(host));
         _servers.Push(registry);
-        var peer = $"{host}:{Scratch.FreePorts(1)[0]}";
-        var server = BinaryProcess.Start(
-            Scratch.DirectoryPath, ($"server --name s --data server --listen {host}:{_port} "
-            + $"--peer-listen {peer} --initial-cluster s={peer} --initial-cluster-state new "
-            + $"--node-monitor-grace-period {NodeGracePeriod}{ServerFlags}").Split(' '));
-        _servers.Push(server);
-        await server.WaitForLineAsync("Ready: ", Timeout);
+        await StartServersAsync(host);
         foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);
         foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Timeout);
     }
@@ -95,6 +94,27 @@ internal sealed class MachinePool : IAsyncDisposable
             + $"rmdir {ControlGroup.HostRoot}/*/controlplane/$pod-* {ControlGroup.HostRoot}/controlplane/$pod-*; done"]);
         Registry.Dispose();
         RecursiveDelete.Delete(Scratch.DirectoryPath);
+    }
+
+    private async Task StartServersAsync(string host)
+    {
+        var members = Scratch.FreePorts(2 * ServerCount).Chunk(2).Select((ports, index) => (
+            Suffix: index == 0 ? "" : $"{index + 1}",
+            Api: $"{host}:{(index == 0 ? _port : ports[0])}",
+            Peer: $"{host}:{ports[1]}")).ToList();
+        AdminKubeConfig.Write(KubeConfig, [.. members.Select(member => new Uri($"https://{member.Api}"))],
+            PkiDirectory.OpenOrCreate(Scratch["server"], [], TimeProvider.System));
+        foreach (var member in members.Skip(1)) await ShellAsync($"cp -a server server{member.Suffix}");
+        var cluster = string.Join(',', members.Select(member => $"s{member.Suffix}={member.Peer}"));
+        foreach (var (suffix, api, peer) in members)
+        {
+            var command = $"server --name s{suffix} --data server{suffix} --listen {api} --peer-listen {peer} "
+                + $"--initial-cluster {cluster}{(suffix == "" ? " --initial-cluster-state new" : "")} "
+                + $"--node-monitor-grace-period {NodeGracePeriod}{ServerFlags}";
+            _servers.Push(Servers[$"s{suffix}"] = BinaryProcess.Start(Scratch.DirectoryPath, command.Split(' ')));
+        }
+
+        foreach (var server in Servers.Values) await server.WaitForLineAsync("Ready: ", Timeout);
     }
 
     private async Task AddMachineAsync(int number, string kind, string host, string mirror)

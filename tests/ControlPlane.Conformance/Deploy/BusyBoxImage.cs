@@ -1,0 +1,27 @@
+using System.Formats.Tar;
+using ControlPlane.Tests.Agent.Images;
+
+namespace ControlPlane.Conformance.Deploy;
+
+/// <summary>Builds a stand-in for Docker Hub's <c>busybox</c> from this host's binary.</summary>
+internal static class BusyBoxImage
+{
+    public static TestImage Build()
+    {
+        var binary = TestImage.FindBinary("busybox");
+        Assert.SkipWhen(binary is null, "busybox is not installed");
+        var links = ((string[])["sh", "cat", "sleep"])
+            .Select(name => TestImage.Link(TarEntryType.SymbolicLink, $"bin/{name}", binary));
+        return TestImage.Of([], [TestImage.Binaries("busybox"), TestImage.Layer([.. links])], TestImage.Gzip);
+    }
+
+    /// <summary>Writes an image in the format of <c>docker save</c>.</summary>
+    public static void Save(this TestImage image, string path, string name)
+    {
+        var layers = string.Join(',', image.Layers.Select((_, index) => $"\"{index + 1}\""));
+        var manifest = $$"""[{"Config": "0", "RepoTags": ["{{name}}"], "Layers": [{{layers}}]}]""";
+        var files = image.Layers.Prepend(image.Config).Select((content, index) =>
+            new PaxTarEntry(TarEntryType.RegularFile, $"{index}") { DataStream = new MemoryStream(content) });
+        File.WriteAllBytes(path, TestImage.Layer([TestImage.Text("manifest.json", manifest), .. files]));
+    }
+}
