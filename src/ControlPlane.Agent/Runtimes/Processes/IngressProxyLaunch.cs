@@ -39,7 +39,9 @@ internal static class IngressProxyLaunch
                 Path.Combine(Expose(AppContext.BaseDirectory, "app"), "controlplane.dll"),
             ]
             : [Expose(Environment.ProcessPath!, "controlplane")];
-        string[] dropRoot = !IsRoot ? [] :
+
+        // The agent looks the first word up on the host, where the exposed paths do not exist.
+        string[] dropRoot = !IsRoot ? ["env"] :
         [
             "setpriv", $"--reuid={User}", $"--regid={User}", "--clear-groups", "--no-new-privs",
             "--inh-caps=-all,+net_bind_service", "--ambient-caps=+net_bind_service", "--",
