@@ -31,6 +31,9 @@ internal sealed partial record AppVersion(
     /// <summary>The host name, or null to keep that of an existing Ingress.</summary>
     public string? Host { get; init; }
 
+    /// <summary>Whether a new Service gets no cluster IP, which a rootless node could not serve.</summary>
+    public bool IsHeadless { get; init; }
+
     public bool HasWeb => Processes.ContainsKey(Procfile.Web);
 
     public IEnumerable<string> LongRunning => Processes.Keys.Where(process => process != Procfile.Release);
@@ -85,12 +88,13 @@ internal sealed partial record AppVersion(
         return deployment;
     }
 
-    public JsonObject ServiceOf(JsonObject? existing) =>
-        existing ?? NewObject("v1", "Service", Name, Procfile.Web, new()
-        {
-            ["selector"] = LabelsOf(Procfile.Web),
-            ["ports"] = new JsonArray(new JsonObject { ["name"] = PortName, ["port"] = 80, ["targetPort"] = PortName }),
-        });
+    public JsonObject ServiceOf(JsonObject? existing)
+    {
+        var port = new JsonObject { ["name"] = PortName, ["port"] = 80, ["targetPort"] = PortName };
+        var spec = new JsonObject { ["selector"] = LabelsOf(Procfile.Web), ["ports"] = new JsonArray(port) };
+        if (IsHeadless) spec["clusterIP"] = "None";
+        return existing ?? NewObject("v1", "Service", Name, Procfile.Web, spec);
+    }
 
     /// <param name="existing">Modified and returned. Only the host of its first rule changes.</param>
     public JsonObject IngressOf(JsonObject? existing)

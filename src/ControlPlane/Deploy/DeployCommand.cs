@@ -114,6 +114,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
         var app = new AppVersion(name, cluster.Namespace, pinned.ToString(), processes, port)
         {
             Flags = flags,
+            IsHeadless = port == 0 && ValueOf(_port) is null,
             Host = parsed.GetValue(_host),
         };
         var rollout = new AppRollout(cluster, app, previous, terminal, timeout);
