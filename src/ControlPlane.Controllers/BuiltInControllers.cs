@@ -38,10 +38,7 @@ internal static class BuiltInControllers
         return
         [
             .. Reconcilers.With(options.Workers).Select(make => make(context)),
-            new ReconcilerController<Namespace, NamespaceDefaults>(
-                context, new(options.CaCertificate), options.Workers),
-            .. options.IssueSecretToken is { } issue
-                ? [new TokenSecretController(context, issue, options.CaCertificate)] : Array.Empty<IController>(),
+            .. ForServiceAccounts(context, options),
             .. options.SignCertificate is { } sign
                 ? [new SigningController(context, sign)] : Array.Empty<IController>(),
             new NamespaceDeletion(context, "namespace-controller", kinds),
@@ -66,5 +63,16 @@ internal static class BuiltInControllers
                 context, "lease-cleanup-controller", options.ExpirySweepPeriod, [Lease.Resource, Node.Resource],
                 world => LeaseCleanup.Sweep(world, options.Nodes.OrphanLeaseLifetime)),
         ];
+    }
+
+    private static IEnumerable<IController> ForServiceAccounts(ControllerContext context, ControllerOptions options)
+    {
+        var defaults = new ReconcilerController<Namespace, NamespaceDefaults>(
+            context, new(options.CaCertificate), options.Workers);
+        yield return defaults;
+        if (options.IssueSecretToken is not { } issue) yield break;
+        var tokens = new TokenSecretController(context, issue, options.CaCertificate);
+        yield return tokens;
+        if (options.NextKeyChange is { } next) yield return new KeyChangeResync(next, defaults.Resync, tokens.Resync);
     }
 }

@@ -24,10 +24,13 @@ public sealed record ControllerOptions
     public int FinishedPodsMax { get; init; } = 12_500;
 
     /// <summary>
-    /// The cluster's CA certificate in PEM, published to every namespace as <c>kube-root-ca.crt</c>. Null disables
+    /// Returns the cluster's CAs in PEM, published to every namespace as <c>kube-root-ca.crt</c>. Null disables
     /// publishing.
     /// </summary>
-    public string? CaCertificate { get; init; }
+    public Func<string>? CaCertificate { get; init; }
+
+    /// <summary>Returns a task that completes when the CA or the token key next changes. Optional.</summary>
+    public Func<Task>? NextKeyChange { get; init; }
 
     /// <summary>Issues the tokens of ServiceAccount token Secrets. If null, they stay empty.</summary>
     public SecretTokenIssuer? IssueSecretToken { get; init; }

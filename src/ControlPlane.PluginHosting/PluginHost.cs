@@ -12,12 +12,14 @@ namespace ControlPlane.PluginHosting;
 /// <param name="Server">The URL at which plug-ins reach this server.</param>
 /// <param name="IssueToken">Issues a ServiceAccount token with a lifetime.</param>
 /// <param name="WriteAdminKubeConfig">Writes the kubeconfig for plug-ins that release 0.2 or earlier added.</param>
+/// <param name="NextKeyChange">Returns a task that completes when the cluster's keys next change.</param>
 internal sealed record PluginHostOptions(
     string DataDirectory,
     Uri Server,
-    string AuthorityPem,
+    Func<string> AuthorityPem,
     Func<ServiceAccount, TimeSpan, string> IssueToken,
-    Action<string> WriteAdminKubeConfig)
+    Action<string> WriteAdminKubeConfig,
+    Func<Task> NextKeyChange)
 {
     /// <summary>The directory for the plug-ins that run as the server's user.</summary>
     public string Directory => Path.GetFullPath(Path.Combine(DataDirectory, "plugins"));

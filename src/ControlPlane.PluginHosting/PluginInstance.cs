@@ -96,6 +96,7 @@ internal sealed class PluginInstance
         {
             WorkingDirectory = sandbox.Files,
         };
+        var keysChanged = _options.NextKeyChange();
         if (account is null)
         {
             _options.WriteAdminKubeConfig(kubeconfig);
@@ -116,10 +117,11 @@ internal sealed class PluginInstance
         var process = new PluginProcess(
             name, start, _log, state => _state = state with { User = place }, _context.Time, _context.Logger);
         using var running = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var refreshing = account is null ? Task.CompletedTask : RefreshAsync(sandbox, account, running.Token);
+        var refreshing = account is null ? RestartAfterAsync(keysChanged, running)
+            : RefreshAsync(sandbox, account, keysChanged, running.Token);
         try
         {
-            await process.RunAsync(cancellationToken);
+            await process.RunAsync(running.Token);
         }
         finally
         {
@@ -128,12 +130,24 @@ internal sealed class PluginInstance
         }
     }
 
+    // A plug-in with the administrator's certificate reads it only at its start.
+    private static async Task RestartAfterAsync(Task keysChanged, CancellationTokenSource running)
+    {
+        await keysChanged.WaitAsync(running.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await running.CancelAsync();
+    }
+
     // The plug-in reads the token file for each request.
-    private async Task RefreshAsync(PluginSandbox sandbox, ServiceAccount account, CancellationToken cancellationToken)
+    private async Task RefreshAsync(
+        PluginSandbox sandbox, ServiceAccount account, Task keysChanged, CancellationToken cancellationToken)
     {
         var (issuedFor, issuedAt) = (account.Metadata.Uid, _context.Time.GetUtcNow());
-        while (await PauseAsync(RefreshInterval, cancellationToken))
+        while (true)
         {
+            await Task.WhenAny(keysChanged, PauseAsync(RefreshInterval, cancellationToken));
+            if (cancellationToken.IsCancellationRequested) return;
+            if (keysChanged.IsCompleted) (keysChanged, issuedFor) = (_options.NextKeyChange(), "");
+
             // A broken webhook can reject or delay these writes, and that must not let the token expire.
             await TryAsync("account", async () => account = await PluginGrants.ApplyAsync(
                 _context.Client, _archive.Name, _archive.Current.Declaration!, cancellationToken), LogLevel.Warning);
@@ -141,7 +155,8 @@ internal sealed class PluginInstance
             if (account.Metadata.Uid == issuedFor && (now - issuedAt).Duration() < TokenLifetime / 3) continue;
             await TryAsync("token", () =>
             {
-                sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
+                var tokenFile = sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
+                sandbox.Write("kubeconfig", KubeConfigFor(tokenFile));
                 (issuedFor, issuedAt) = (account.Metadata.Uid, now);
                 return Task.CompletedTask;
             }, LogLevel.Warning);
@@ -150,7 +165,7 @@ internal sealed class PluginInstance
 
     private string KubeConfigFor(string tokenFile)
     {
-        var yaml = KubeConfigWriter.ToYaml("controlplane", "plugin", [_options.Server], _options.AuthorityPem);
+        var yaml = KubeConfigWriter.ToYaml("controlplane", "plugin", [_options.Server], _options.AuthorityPem());
         var config = (JsonObject)YamlDocuments.Read(yaml, "kubeconfig")[0].Root!;
         config.Items("users").Single().ObjectOrNew("user")["tokenFile"] = tokenFile;
         return YamlDocuments.Write(config);

@@ -8,18 +8,21 @@ namespace ControlPlane.Replica;
 /// new certificate, and existing ones are unaffected.
 /// </summary>
 /// <remarks>Thread-safe. A replaced certificate is not disposed, because a handshake may still use it.</remarks>
-public sealed class RenewableCertificate(X509Certificate2 certificate)
+/// <param name="chain">Intermediate certificates to send with it.</param>
+public sealed class RenewableCertificate(X509Certificate2 certificate, X509Certificate2Collection? chain = null)
 {
-    private volatile SslStreamCertificateContext _context = ContextOf(certificate);
+    private volatile SslStreamCertificateContext _context = ContextOf(certificate, chain);
 
     public X509Certificate2 Current => _context.TargetCertificate;
 
     /// <summary>The certificate context, shared by all handshakes.</summary>
     public SslStreamCertificateContext Context => _context;
 
-    public void Replace(X509Certificate2 certificate) => _context = ContextOf(certificate);
+    public void Replace(X509Certificate2 certificate, X509Certificate2Collection? chain = null) =>
+        _context = ContextOf(certificate, chain);
 
     // Offline, because the cluster's own CA has no intermediate certificates to download.
-    private static SslStreamCertificateContext ContextOf(X509Certificate2 certificate) =>
-        SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
+    private static SslStreamCertificateContext ContextOf(
+        X509Certificate2 certificate, X509Certificate2Collection? chain) =>
+        SslStreamCertificateContext.Create(certificate, chain, offline: true);
 }

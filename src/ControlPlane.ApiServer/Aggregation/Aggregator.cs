@@ -8,17 +8,18 @@ namespace ControlPlane.ApiServer.Aggregation;
 internal sealed class Aggregator
 {
     /// <param name="identity">Null if backends get no client certificate.</param>
-    /// <param name="authorityPem">The CA of the cluster's client certificates.</param>
+    /// <param name="authorityPem">Returns the CAs of the cluster's client certificates.</param>
     public Aggregator(
         ApiPipeline pipeline,
         FrontProxyIdentity? identity,
-        string? authorityPem,
+        Func<string>? authorityPem,
         ILogger logger,
         CancellationToken stopping)
     {
         Services = new(pipeline.Context);
         Proxy = new(Services, pipeline.Context.Backends, identity, stopping);
-        var configMap = identity is null ? null : new AuthenticationConfigMap(pipeline, identity, authorityPem ?? "");
+        var configMap = identity is null ? null
+            : new AuthenticationConfigMap(pipeline, identity, authorityPem ?? (() => ""));
         Monitor = new(pipeline, Services, identity, configMap, logger);
     }
 

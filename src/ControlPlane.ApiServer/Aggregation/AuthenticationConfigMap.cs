@@ -16,18 +16,19 @@ namespace ControlPlane.ApiServer.Aggregation;
 /// certificates to trust. Not thread-safe.
 /// </summary>
 internal sealed class AuthenticationConfigMap(
-    ApiPipeline pipeline, FrontProxyIdentity identity, string clientAuthorityPem)
+    ApiPipeline pipeline, FrontProxyIdentity identity, Func<string> clientAuthorityPem)
 {
     private const string ProxyAuthorityKey = "requestheader-client-ca-file";
 
     private static readonly ResourceKey Key =
         new(ConfigMap.Resource, "kube-system", "extension-apiserver-authentication");
 
-    private long _checkedRevision;
+    private (long Revision, string Authorities) _checked;
 
     /// <summary>Creates or repairs the ConfigMap. Costs one lookup while it is unchanged.</summary>
     public async Task EnsureAsync(CancellationToken cancellationToken)
     {
+        var authorities = clientAuthorityPem();
         var request = new WriteRequest(Caller.Server, FieldValidation.Ignore, DryRun: false, []) { IsBootstrap = true };
         if (pipeline.Context.Store.Latest.Find(Key.Resource, Key.Namespace, Key.Name) is not { } record)
         {
@@ -38,18 +39,18 @@ internal sealed class AuthenticationConfigMap(
                 ["metadata"] = new JsonObject { ["name"] = Key.Name },
             }), request, cancellationToken);
         }
-        else if (record.Modified.Value != _checkedRevision)
+        else if ((record.Modified.Value, authorities) != _checked)
         {
             var written = await pipeline.ChangeAsync(
                 Key, null, request, existing => Fill((JsonObject)existing.DeepClone()), cancellationToken);
-            _checkedRevision = written.ResourceVersion;
+            _checked = (written.ResourceVersion, authorities);
         }
     }
 
     private JsonObject Fill(JsonObject document)
     {
         var data = document.ObjectOrNew("data");
-        data["client-ca-file"] = clientAuthorityPem;
+        data["client-ca-file"] = clientAuthorityPem();
         data["requestheader-allowed-names"] = $"[\"{FrontProxyIdentity.ClientName}\"]";
         // Keep another server's copy, or the servers would overwrite each other forever.
         if (!identity.IsAuthority(data.Text(ProxyAuthorityKey))) data[ProxyAuthorityKey] = identity.AuthorityPem;

@@ -12,7 +12,8 @@ namespace ControlPlane.ApiServer.Authentication;
 /// </summary>
 /// <param name="chain">Tried in order for a token that is not cached.</param>
 internal sealed class Authenticator(
-    ImmutableArray<ITokenAuthenticator> chain, Revocations revocations, TimeProvider time)
+    ImmutableArray<ITokenAuthenticator> chain, ClientCertificates certificates, Revocations revocations,
+    TimeProvider time)
 {
     private const string BearerPrefix = "Bearer ";
     private const string TokenProtocolPrefix = "base64url.bearer.authorization.k8s.io.";
@@ -32,7 +33,7 @@ internal sealed class Authenticator(
     /// <exception cref="ApiException">401 for invalid credentials.</exception>
     public ValueTask<Caller> AuthenticateAsync(HttpContext http, bool isLongRunning) =>
         BearerTokenOf(http) is { } token
-            ? ByTokenAsync(http, token, isLongRunning) : new(ClientCertificates.Authenticate(http));
+            ? ByTokenAsync(http, token, isLongRunning) : new(certificates.Authenticate(http, isLongRunning));
 
     /// <summary>Checks everything about a token except its audiences.</summary>
     /// <exception cref="ApiException">401 if it is not authentic, has expired or was revoked.</exception>
@@ -48,6 +49,11 @@ internal sealed class Authenticator(
         if (now < verified.NotBefore)
         {
             throw ApiErrors.Unauthorized("the token is not valid yet; check the clocks of the servers");
+        }
+
+        if (verified.Credential?.IsKeyRetired() == true)
+        {
+            throw ApiErrors.Unauthorized("the token's signing key was retired; request a new one");
         }
 
         if (verified.Credential is { } credential && await revocations.IsRevokedAsync(credential, cancellationToken))

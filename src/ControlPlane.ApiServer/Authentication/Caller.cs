@@ -32,8 +32,8 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
         ImmutableDictionary<string, ImmutableArray<string>>.Empty;
 
     /// <summary>
-    /// The objects whose deletion revokes this identity, for <see cref="Revocations"/>. Empty if it cannot be revoked.
-    /// Not a secret.
+    /// The objects whose deletion revokes this identity, or its certificate, for <see cref="Revocations"/>. Empty if it
+    /// cannot be revoked. Not a secret.
     /// </summary>
     public string Credential { get; init; } = "";
 

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Errors;
+using ControlPlane.Replica;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 
@@ -10,17 +11,28 @@ namespace ControlPlane.ApiServer.Authentication;
 /// Authenticates a connection by its client certificate. The TLS handshake has already rejected certificates that the
 /// cluster CA did not issue.
 /// </summary>
-internal static class ClientCertificates
+internal sealed class ClientCertificates(CertificateTrust trust)
 {
     private static readonly object IdentityItem = new();
-    private static readonly Identity None = new(Caller.Anonymous, null);
+    private static readonly Identity None = new(Caller.Anonymous, null, () => false);
 
     /// <summary>Returns <see cref="Caller.Anonymous"/> if the client sent no certificate.</summary>
-    /// <exception cref="ApiException">401 if it names no user or has expired since the handshake.</exception>
-    public static Caller Authenticate(HttpContext http)
+    /// <exception cref="ApiException">401 if it names no user, is revoked or has expired.</exception>
+    public Caller Authenticate(HttpContext http, bool isLongRunning)
     {
         if (!http.Request.IsHttps) return Caller.Anonymous;
         var identity = OfConnection(http);
+        if (identity.IsRejected())
+        {
+            // The client may already have a new certificate, which takes a new connection.
+            http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            throw ApiErrors.Unauthorized("the client certificate was revoked or its CA retired; request a new one");
+        }
+
+        if (isLongRunning || MayLast(http.Request.Path.Value ?? ""))
+        {
+            http.Response.RegisterForDispose(trust.Watch(identity.IsRejected, http.Abort));
+        }
 
         // The handshake also uses the system clock.
         return identity.Expires is { } expires && expires < TimeProvider.System.GetUtcNow()
@@ -28,7 +40,11 @@ internal static class ClientCertificates
             : identity.Caller;
     }
 
-    private static Identity OfConnection(HttpContext http)
+    // Agents' streams, joins and snapshots have no timeout. Key administration checks the certificate again itself.
+    private static bool MayLast(string path) => path.StartsWith("/controlplane/", StringComparison.OrdinalIgnoreCase)
+        && !path.StartsWith(IKeyAdministration.Root, StringComparison.Ordinal);
+
+    private Identity OfConnection(HttpContext http)
     {
         var items = http.Features.Get<IConnectionItemsFeature>()?.Items;
         if (items is null) return Read(http.Connection.ClientCertificate);
@@ -42,7 +58,7 @@ internal static class ClientCertificates
         }
     }
 
-    private static Identity Read(X509Certificate2? certificate)
+    private Identity Read(X509Certificate2? certificate)
     {
         if (certificate is null) return None;
         var (user, groups) = CertificateSubject.Of(certificate.SubjectName);
@@ -56,12 +72,13 @@ internal static class ClientCertificates
         {
             Extra = Caller.Anonymous.Extra.Add("authentication.kubernetes.io/credential-id", [id]),
             Expires = certificate.NotAfter,
+            Credential = Revocations.CertificatePrefix + CertificateTrust.IdOf(certificate),
         };
 
         // Agents and plug-ins renew their certificates without reconnecting, so their connections outlive them.
         var isRenewed = caller.IsIn(Caller.Nodes) || caller.IsIn(Caller.Masters);
-        return new(caller, isRenewed ? null : certificate.NotAfter);
+        return new(caller, isRenewed ? null : certificate.NotAfter, trust.RejectionOf(certificate));
     }
 
-    private sealed record Identity(Caller Caller, DateTimeOffset? Expires);
+    private sealed record Identity(Caller Caller, DateTimeOffset? Expires, Func<bool> IsRejected);
 }

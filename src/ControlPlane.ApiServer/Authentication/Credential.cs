@@ -38,6 +38,9 @@ internal sealed class Credential
     /// <summary>Set once a linearizable read has confirmed the revocation. UIDs are never reused.</summary>
     public bool IsRevoked { get => _isRevoked; set => _isRevoked = value; }
 
+    /// <summary>Returns whether the key that signed the token is no longer trusted.</summary>
+    public Func<bool> IsKeyRetired { get; set; } = () => false;
+
     /// <summary>Parses the result of <see cref="ToString"/>.</summary>
     /// <exception cref="FormatException">The text has another form.</exception>
     public static Credential Parse(string text) => new([.. text.Split(' ').Select(part =>

@@ -8,11 +8,12 @@ public interface INodeAuthority
     /// <summary>The path at which an agent exchanges a join token for a certificate, and later renews it.</summary>
     const string JoinPath = "/controlplane/v1/join";
 
-    /// <summary>Returns whether a bearer token is an unexpired join token.</summary>
-    bool IsJoinToken(string secret);
+    /// <summary>Returns the node that a join token is for, "" for any new one, or null if it is invalid.</summary>
+    string? NodeOfJoinToken(string secret);
 
     /// <summary>Issues a join token, in the form that an agent takes, and returns its expiry.</summary>
-    (string Token, DateTimeOffset Expires) IssueJoinToken(TimeSpan lifetime);
+    /// <param name="node">Restricts the token to this node, which may already exist.</param>
+    (string Token, DateTimeOffset Expires) IssueJoinToken(TimeSpan lifetime, string node = "");
 
     /// <summary>Signs a node certificate.</summary>
     /// <param name="scope">The nodes that the certificate is for.</param>

@@ -4,10 +4,17 @@ namespace ControlPlane.ApiServer.Authentication;
 /// <param name="nodes">Null if the server issues no join tokens.</param>
 internal sealed class JoinTokens(INodeAuthority? nodes) : ITokenAuthenticator
 {
-    // Not cacheable, because only the authority knows when a join token expires.
-    private static readonly VerifiedToken JoiningAgent =
-        new(new("system:joining-agent", [Caller.Joining, Caller.Authenticated])) { IsCacheable = false };
+    /// <summary>The key in <see cref="Caller.Extra"/> of the node that a token is restricted to.</summary>
+    public const string NodeKey = "controlplane.dev/node";
 
-    public ValueTask<VerifiedToken?> VerifyAsync(string token) =>
-        new(nodes?.IsJoinToken(token) == true ? JoiningAgent : null);
+    private static readonly Caller Agent = new("system:joining-agent", [Caller.Joining, Caller.Authenticated]);
+
+    public ValueTask<VerifiedToken?> VerifyAsync(string token)
+    {
+        if (nodes?.NodeOfJoinToken(token) is not { } node) return default;
+        var caller = node.Length == 0 ? Agent : Agent with { Extra = Agent.Extra.Add(NodeKey, [node]) };
+
+        // Not cacheable, because only the authority knows when a join token expires.
+        return new(new VerifiedToken(caller) { IsCacheable = false });
+    }
 }

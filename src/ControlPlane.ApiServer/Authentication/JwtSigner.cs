@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
@@ -7,8 +6,8 @@ using Microsoft.IdentityModel.Tokens;
 namespace ControlPlane.ApiServer.Authentication;
 
 /// <summary>
-/// Signs and verifies JSON Web Tokens with ES256. The only user of Microsoft.IdentityModel, which is therefore not
-/// loaded until the first token is. Thread-safe.
+/// Signs and verifies JSON Web Tokens with ES256. Created on first use, so that Microsoft.IdentityModel is not
+/// loaded until then. Thread-safe.
 /// </summary>
 internal sealed class JwtSigner
 {
@@ -27,8 +26,9 @@ internal sealed class JwtSigner
     private readonly TokenValidationParameters _validation;
 
     /// <param name="secrets">Random secrets of 32 bytes, one per key. The first key signs, and all verify.</param>
-    public JwtSigner(IEnumerable<byte[]> secrets)
+    public JwtSigner(IReadOnlyList<byte[]> secrets)
     {
+        Secrets = secrets;
         _keys = [.. secrets.Select(KeyOf)];
 
         // The result is cached, so the authenticators check the claims.
@@ -42,14 +42,20 @@ internal sealed class JwtSigner
         };
     }
 
+    public IReadOnlyList<byte[]> Secrets { get; }
+
+    public string SigningKeyId => _keys[0].KeyId;
+
+    public bool Trusts(string keyId) => keyId == SigningKeyId || _keys.Exists(key => key.KeyId == keyId);
+
     public string Sign(JsonObject claims) =>
         _handler.CreateToken(claims.ToJsonString(), new SigningCredentials(_keys[0], Algorithm));
 
-    /// <summary>Returns the claims, or null if none of the keys signed the token.</summary>
-    public async Task<JsonObject?> VerifyAsync(string token) =>
+    /// <summary>Returns the claims and the key, or null if none of the keys signed the token.</summary>
+    public async Task<(JsonObject Claims, string KeyId)?> VerifyAsync(string token) =>
         await _handler.ValidateTokenAsync(token, _validation) is { IsValid: true, SecurityToken: JsonWebToken jwt }
-            ? JsonNode.Parse(Base64Url.DecodeFromChars(jwt.EncodedPayload)) as JsonObject
-            : null;
+            && JsonNode.Parse(Base64Url.DecodeFromChars(jwt.EncodedPayload)) is JsonObject claims
+            ? (claims, jwt.SigningKey.KeyId) : null;
 
     /// <summary>Returns the public keys as a JSON Web Key Set.</summary>
     public JsonObject KeySet() => new() { ["keys"] = new JsonArray([.. _keys.Select(PublicKeyOf)]) };
@@ -69,14 +75,5 @@ internal sealed class JwtSigner
         };
     }
 
-    private static ECDsaSecurityKey KeyOf(byte[] secret)
-    {
-        // The private scalar must be below the order of P-256, which starts with 32 one-bits. Rejection sampling keeps
-        // it uniform.
-        while (secret is [0xff, 0xff, 0xff, 0xff, ..]) secret = SHA256.HashData(secret);
-        var key = ECDsa.Create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = secret });
-
-        // The same key ID as Kubernetes computes.
-        return new(key) { KeyId = Base64Url.EncodeToString(SHA256.HashData(key.ExportSubjectPublicKeyInfo())) };
-    }
+    private static ECDsaSecurityKey KeyOf(byte[] secret) => new(TokenKey.Of(secret)) { KeyId = TokenKey.IdOf(secret) };
 }

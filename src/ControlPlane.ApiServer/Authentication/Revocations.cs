@@ -5,10 +5,13 @@ namespace ControlPlane.ApiServer.Authentication;
 
 /// <summary>
 /// Detects that an identity was revoked, which is when its user, its ServiceAccount or the object that its token is
-/// bound to is deleted. Thread-safe.
+/// bound to is deleted, or its certificate is revoked. Thread-safe.
 /// </summary>
-public sealed class Revocations(IReplicatedStore store, TimeProvider time)
+public sealed class Revocations(IReplicatedStore store, CertificateTrust certificates, TimeProvider time)
 {
+    /// <summary>Precedes a certificate's ID in <see cref="Caller.Credential"/>.</summary>
+    internal const string CertificatePrefix = "x509:";
+
     // The pause between two checks of all watchers. It keeps them below about 2 % of a core under constant writes.
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(50);
@@ -19,8 +22,9 @@ public sealed class Revocations(IReplicatedStore store, TimeProvider time)
     /// <summary>Returns whether a caller who once authenticated has since been revoked.</summary>
     /// <exception cref="StoreUnavailableException">The result needs a quorum, and there is none.</exception>
     public ValueTask<bool> IsRevokedAsync(Caller caller, CancellationToken cancellationToken) =>
-        caller.Credential.Length == 0
-            ? new(false) : IsRevokedAsync(Credential.Parse(caller.Credential), cancellationToken);
+        caller.Credential.Length == 0 ? new(false)
+            : CertificateOf(caller) is { } id ? new(certificates.IsRevoked(id))
+            : IsRevokedAsync(Credential.Parse(caller.Credential), cancellationToken);
 
     /// <summary>
     /// Calls <paramref name="onRevoked"/> once, on any thread, when the caller is revoked, or immediately if it already
@@ -29,7 +33,9 @@ public sealed class Revocations(IReplicatedStore store, TimeProvider time)
     /// </summary>
     /// <returns>Stops watching; no callback runs afterwards. Null if the caller cannot be revoked.</returns>
     public IDisposable? Watch(Caller caller, Action onRevoked) =>
-        caller.Credential.Length == 0 ? null : Watch(Credential.Parse(caller.Credential), onRevoked);
+        caller.Credential.Length == 0 ? null
+            : CertificateOf(caller) is { } id ? certificates.Watch(() => certificates.IsRevoked(id), onRevoked)
+            : Watch(Credential.Parse(caller.Credential), onRevoked);
 
     internal ValueTask<bool> IsRevokedAsync(Credential credential, CancellationToken cancellationToken)
     {
@@ -75,6 +81,10 @@ public sealed class Revocations(IReplicatedStore store, TimeProvider time)
         }
     }
 
+    private static string? CertificateOf(Caller caller) =>
+        caller.Credential.StartsWith(CertificatePrefix, StringComparison.Ordinal)
+            ? caller.Credential[CertificatePrefix.Length..] : null;
+
     private async ValueTask<bool> ConfirmAsync(Credential credential, CancellationToken cancellationToken)
     {
         if (credential.IsValidIn(await store.ReadAsync(cancellationToken), time)) return false;
@@ -84,7 +94,8 @@ public sealed class Revocations(IReplicatedStore store, TimeProvider time)
 
     private void Check(Watcher watcher)
     {
-        if (!watcher.Credential.IsValidIn(store.Latest, time)) watcher.Notify();
+        // A server reports each change of its keys in the store, which triggers this check.
+        if (watcher.Credential.IsKeyRetired() || !watcher.Credential.IsValidIn(store.Latest, time)) watcher.Notify();
     }
 
     private sealed class Watcher(Revocations owner, Credential credential, Action onRevoked) : IDisposable

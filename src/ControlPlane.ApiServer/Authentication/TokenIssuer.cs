@@ -6,8 +6,8 @@ using ControlPlane.Api.Kinds.ServiceAccounts;
 namespace ControlPlane.ApiServer.Authentication;
 
 /// <summary>Issues and verifies the JWTs of ServiceAccounts and users (ADR 87). Thread-safe.</summary>
-/// <param name="keys">See <see cref="JwtSigner"/>. They must be the same on all servers.</param>
-public sealed class TokenIssuer(IReadOnlyList<byte[]> keys, TimeProvider time) : ITokenAuthenticator
+/// <param name="keys">Returns the secrets of <see cref="JwtSigner"/>, as the same list until they change.</param>
+public sealed class TokenIssuer(Func<IReadOnlyList<byte[]>> keys, TimeProvider time) : ITokenAuthenticator
 {
     // Differs from the OIDC issuer, so that third parties that trust ServiceAccount tokens reject users' tokens.
     private const string UserIssuer = "controlplane.dev/users";
@@ -15,18 +15,21 @@ public sealed class TokenIssuer(IReadOnlyList<byte[]> keys, TimeProvider time) :
     // Another server, whose clock is ahead, may have just issued the token.
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(1);
 
-    private readonly Lazy<JwtSigner> _signer = new(() => new(keys));
+    private volatile JwtSigner? _signer;
+
+    private JwtSigner Signer =>
+        _signer is { } signer && ReferenceEquals(signer.Secrets, keys()) ? signer : _signer = new(keys());
 
     /// <summary>Returns a non-expiring token for a Secret of type <c>kubernetes.io/service-account-token</c>.</summary>
-    /// <param name="current">The token in the Secret, or null. Returned if it is valid for these objects.</param>
+    /// <param name="current">The token in the Secret, or null. Returned if its objects and key are current.</param>
     public async Task<string> IssueForSecretAsync(Secret secret, ServiceAccount account, string? current)
     {
         var (ofSecret, ofAccount) = (secret.Metadata, account.Metadata);
         var claims = ServiceAccountTokens.LegacyClaims(
             new(new(ServiceAccount.Resource, ofAccount.Namespace, ofAccount.Name), ofAccount.Uid),
             new(new(Secret.Resource, ofSecret.Namespace, ofSecret.Name), ofSecret.Uid));
-        return current is not null && JsonNode.DeepEquals(await _signer.Value.VerifyAsync(current), claims)
-            ? current : _signer.Value.Sign(claims);
+        return current is not null && await Signer.VerifyAsync(current) is var (present, keyId)
+            && keyId == Signer.SigningKeyId && JsonNode.DeepEquals(present, claims) ? current : Signer.Sign(claims);
     }
 
     internal (string Token, DateTimeOffset Expires) IssueForAccount(
@@ -38,13 +41,13 @@ public sealed class TokenIssuer(IReadOnlyList<byte[]> keys, TimeProvider time) :
         Issue(new() { ["iss"] = UserIssuer, ["sub"] = user, ["uid"] = uid }, [ServiceAccountTokens.Issuer],
             lifetimeSeconds);
 
-    internal JsonObject KeySet() => _signer.Value.KeySet();
+    internal JsonObject KeySet() => Signer.KeySet();
 
     async ValueTask<VerifiedToken?> ITokenAuthenticator.VerifyAsync(string token)
     {
         // Every JWT starts with the encoding of {".
         if (!token.StartsWith("eyJ", StringComparison.Ordinal)
-            || await _signer.Value.VerifyAsync(token) is not { } claims)
+            || await Signer.VerifyAsync(token) is not var (claims, keyId))
         {
             return null;
         }
@@ -57,6 +60,7 @@ public sealed class TokenIssuer(IReadOnlyList<byte[]> keys, TimeProvider time) :
             _ => null,
         };
         if (identity is not var (caller, credential)) return null;
+        credential.IsKeyRetired = () => !Signer.Trusts(keyId);
         var verified = new VerifiedToken(caller with { Credential = credential.ToString() })
         {
             Credential = credential,
@@ -81,6 +85,6 @@ public sealed class TokenIssuer(IReadOnlyList<byte[]> keys, TimeProvider time) :
         claims.SetTexts("aud", audiences);
         (claims["iat"], claims["nbf"], claims["exp"]) = (now, now, now + lifetimeSeconds);
         claims["jti"] = Guid.NewGuid().ToString();
-        return (_signer.Value.Sign(claims), DateTimeOffset.FromUnixTimeSeconds(now + lifetimeSeconds));
+        return (Signer.Sign(claims), DateTimeOffset.FromUnixTimeSeconds(now + lifetimeSeconds));
     }
 }

@@ -45,6 +45,7 @@ internal static class ServerRoutes
         {
             INodeAuthority.JoinPath => Joining,
             AgentStream.Path or PodSession.Path => Agents,
+            IKeyAdministration.Root + IKeyAdministration.AgentAction => Agents,
             DashboardLinks => Users,
             PluginReviews => Plugins,
             // Only names and addresses, which monitoring needs.

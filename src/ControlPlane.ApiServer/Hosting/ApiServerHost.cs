@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
-using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -19,6 +18,7 @@ using ControlPlane.ApiServer.Images;
 using ControlPlane.ApiServer.Limits;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Logs;
+using ControlPlane.ApiServer.Oidc;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Proxying;
 using ControlPlane.ApiServer.Sessions;
@@ -77,7 +77,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         Addresses = addresses;
         Client = new InProcessClient(pipeline);
         Logs = logs;
-        (Tokens, Revocations) = (identities.Issuer, identities.Revocations);
+        (Tokens, Revocations, Oidc) = (identities.Issuer, identities.Revocations, identities.Oidc);
         _revocations = Revocations.RunAsync(stopping.Token);
         _availability = aggregator.Monitor.RunAsync(bootstrap, stopping.Token);
         (Images, _imageSync) = (images, images?.RunAsync(stopping.Token) ?? Task.CompletedTask);
@@ -89,6 +89,8 @@ public sealed class ApiServerHost : IAsyncDisposable
     public ImageRegistry? Images { get; }
 
     public Revocations Revocations { get; }
+
+    public OidcProvider? Oidc { get; }
 
     /// <summary>The listen addresses, with the ports that were actually bound.</summary>
     public IReadOnlyList<Uri> Addresses { get; }
@@ -145,7 +147,8 @@ public sealed class ApiServerHost : IAsyncDisposable
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
             var identities = new IdentityServices(
-                store, options.Tokens, options.Nodes, options.TokenKeys, options.Time);
+                store, options.Tokens, options.Nodes, options.TokenKeys, options.ClientTrust,
+                options.Oidc is { } oidc ? new(oidc, options.Time, logging.CreateLogger("oidc")) : null, options.Time);
             var aggregator = new Aggregator(
                 pipeline, options.FrontProxy, options.AuthorityPem, logging.CreateLogger<Aggregator>(), stopping.Token);
             var middleware = Compose(
@@ -245,6 +248,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         Backends.CloseConnections();
         await _app.DisposeAsync();
         await _pipeline.DisposeAsync();
+        Oidc?.Dispose();
         _stopping.Dispose();
     }
 
@@ -288,7 +292,6 @@ public sealed class ApiServerHost : IAsyncDisposable
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
-        X509Certificate2Collection authorities = options.ClientAuthority is { } authority ? [authority] : [];
         foreach (var endpoint in options.Listen)
         {
             kestrel.Listen(endpoint, listen =>
@@ -303,9 +306,9 @@ public sealed class ApiServerHost : IAsyncDisposable
                     OnAuthenticate = (_, tls) =>
                     {
                         tls.ServerCertificateContext = certificate.Context;
-                        tls.CertificateChainPolicy = Trust.Only(authorities);
+                        tls.CertificateChainPolicy = options.ClientTrust?.NewPolicy() ?? Trust.Only([]);
                     },
-                    ClientCertificateMode = options.ClientAuthority is null
+                    ClientCertificateMode = options.ClientTrust is null
                         ? ClientCertificateMode.NoCertificate
                         : ClientCertificateMode.AllowCertificate,
                 });

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
@@ -8,6 +7,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.ApiServer.Oidc;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
@@ -27,12 +27,12 @@ public sealed record ApiServerOptions
     public RenewableCertificate? ServerCertificate { get; init; }
 
     /// <summary>
-    /// The CA for client certificates: CN is the user and each O is a group. Null disables client certificates.
+    /// Judges client certificates: CN is the user and each O is a group. Null disables client certificates.
     /// </summary>
-    public X509Certificate2? ClientAuthority { get; init; }
+    public CertificateTrust? ClientTrust { get; init; }
 
     /// <summary>Served at <c>/cacerts</c>, so that an agent with a join token can pin the CA.</summary>
-    public string? AuthorityPem { get; init; }
+    public Func<string>? AuthorityPem { get; init; }
 
     /// <summary>Authenticates this server to aggregated APIs. If null, it presents no client certificate.</summary>
     public FrontProxyIdentity? FrontProxy { get; init; }
@@ -42,9 +42,15 @@ public sealed record ApiServerOptions
 
     /// <summary>
     /// The secrets from which the token signing keys are derived, 32 bytes each and the same on all servers. The first
-    /// signs, and all verify. If empty, tokens are valid only on this server and until it stops.
+    /// signs, and all verify. If null, tokens are valid only on this server and until it stops.
     /// </summary>
-    public IReadOnlyList<byte[]> TokenKeys { get; init; } = [];
+    public Func<IReadOnlyList<byte[]>>? TokenKeys { get; init; }
+
+    /// <summary>If null, keys cannot be rotated and certificates cannot be revoked.</summary>
+    public IKeyAdministration? Keys { get; init; }
+
+    /// <summary>If null, ID tokens are not accepted.</summary>
+    public OidcOptions? Oidc { get; init; }
 
     /// <summary>
     /// Issues node certificates and join tokens. If null, agents must get their credentials elsewhere.

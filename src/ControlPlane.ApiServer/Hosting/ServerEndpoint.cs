@@ -49,7 +49,7 @@ internal sealed class ServerEndpoint(
                 return true;
             case "/cacerts" when slash < 0 && options.AuthorityPem is { } pem:
                 http.Request.RequireGet();
-                await WriteAsync(http, 200, pem, "application/x-pem-file");
+                await WriteAsync(http, 200, pem(), "application/x-pem-file");
                 return true;
             case "/controlplane" when path == ServerRoutes.DashboardLinks:
                 http.Request.RequirePost();
@@ -58,6 +58,13 @@ internal sealed class ServerEndpoint(
                 return true;
             case "/controlplane" when path == ServerRoutes.PluginReviews:
                 await pluginReviews.ServeAsync(http);
+                return true;
+            case "/controlplane" when options.Keys is { } keys
+                && path.StartsWith(IKeyAdministration.Root, StringComparison.Ordinal):
+                http.Request.RequirePost();
+                await SmallBody.RespondAsync(http, await keys.RunAsync(
+                    path[IKeyAdministration.Root.Length..], (await SmallBody.ReadAsync(http)).Document, http.Caller(),
+                    http.Connection.ClientCertificate, http.RequestAborted));
                 return true;
             case "/controlplane":
                 return (joining is not null && await joining.TryServeAsync(http, path))

@@ -57,14 +57,13 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
             lifetime = Saturating.Seconds(given.GetValue<long>());
         }
 
-        var (token, expires) = authority.IssueJoinToken(lifetime);
+        var node = body.TextOrNull("node") is { } name ? ScopeOf(name).Pattern : "";
+        var (token, expires) = authority.IssueJoinToken(lifetime, node);
         return new JsonObject { ["token"] = token, ["expires"] = Timestamps.Format(expires) };
     }
 
-    private async Task<JsonObject> JoinAsync(SmallBody body, Caller caller, CancellationToken cancellationToken)
+    private static NodeScope ScopeOf(string node)
     {
-        var node = body.Text("node");
-        var request = body.Text("certificateRequest");
         var scope = new NodeScope(node);
         var name = scope.IsNumbered ? node[..^2] : node;
         if (ObjectNames.Dns1123SubdomainProblem(name) is { } problem)
@@ -73,6 +72,13 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
                 + $" nodes): {problem}");
         }
 
+        return scope;
+    }
+
+    private async Task<JsonObject> JoinAsync(SmallBody body, Caller caller, CancellationToken cancellationToken)
+    {
+        var (node, request) = (body.Text("node"), body.Text("certificateRequest"));
+        var scope = ScopeOf(node);
         if (NodeScope.Of(caller) is { } own)
         {
             if (own != scope)
@@ -80,6 +86,10 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
                 throw ApiErrors.ForbiddenPath($"this agent's certificate is for node {own}, and can be renewed for it"
                     + $" only; to join as {scope}, use a join token");
             }
+        }
+        else if (caller.Extra.TryGetValue(JoinTokens.NodeKey, out var only))
+        {
+            if (only[0] != node) throw ApiErrors.ForbiddenPath($"this join token is only for node {only[0]}");
         }
         else if (!caller.IsIn(Caller.Masters))
         {
@@ -107,7 +117,8 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         if (taken is null) return;
         throw ApiErrors.NotNow($"node {taken} already exists. If another host has this name, choose a different"
             + " one with --name."
-            + $" If this host was reinstalled, delete the old node first: kubectl delete node {taken}");
+            + $" If this host was reinstalled, delete the old node first: kubectl delete node {taken}."
+            + $" If it only lost its certificate, use `controlplane token create --node {taken}`");
     }
 
     // Simulated nodes run nothing, so an agent may take over those of a previous agent.

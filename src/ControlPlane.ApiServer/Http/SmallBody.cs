@@ -16,6 +16,8 @@ internal sealed class SmallBody
 
     private SmallBody(JsonObject fields) => _fields = fields;
 
+    public JsonObject Document => _fields;
+
     /// <summary>Returns a field of any type, or null if it is absent.</summary>
     public JsonNode? this[string field] => _fields[field];
 

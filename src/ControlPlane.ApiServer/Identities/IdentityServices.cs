@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Oidc;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Identities;
@@ -7,14 +8,21 @@ namespace ControlPlane.ApiServer.Identities;
 /// <summary>The authenticator chain, token issuer and revocation checks of one server.</summary>
 internal sealed class IdentityServices
 {
-    /// <param name="keys">The token signing keys. If empty, tokens are valid only until this server stops.</param>
+    /// <param name="keys">The token signing keys. If null, tokens are valid only until this server stops.</param>
     public IdentityServices(IReplicatedStore store, IReadOnlyDictionary<string, Caller> staticTokens,
-        INodeAuthority? nodes, IReadOnlyList<byte[]> keys, TimeProvider time)
+        INodeAuthority? nodes, Func<IReadOnlyList<byte[]>>? keys, CertificateTrust? certificates,
+        OidcProvider? oidc, TimeProvider time)
     {
-        Issuer = new(keys.Count > 0 ? keys : [RandomNumberGenerator.GetBytes(32)], time);
-        Revocations = new(store, time);
-        Authenticator = new([new StaticTokens(staticTokens), Issuer, new JoinTokens(nodes)], Revocations, time);
+        byte[][] temporary = [RandomNumberGenerator.GetBytes(32)];
+        Oidc = oidc;
+        certificates ??= new();
+        Issuer = new(keys ?? (() => temporary), time);
+        Revocations = new(store, certificates, time);
+        ITokenAuthenticator?[] chain = [new StaticTokens(staticTokens), oidc, Issuer, new JoinTokens(nodes)];
+        Authenticator = new([.. chain.OfType<ITokenAuthenticator>()], new(certificates), Revocations, time);
     }
+
+    public OidcProvider? Oidc { get; }
 
     public TokenIssuer Issuer { get; }
 

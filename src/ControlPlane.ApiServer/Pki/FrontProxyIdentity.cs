@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -14,22 +15,28 @@ public sealed class FrontProxyIdentity
     /// <summary>The common name of the client certificate, as kubeadm chooses it.</summary>
     internal const string ClientName = "front-proxy-client";
 
-    private readonly Lazy<X509Certificate2> _authority;
-    private readonly Lazy<SslStreamCertificateContext> _client;
+    private volatile Lazy<List<X509Certificate2>> _authorities;
+    private volatile Lazy<SslStreamCertificateContext> _client;
 
-    public FrontProxyIdentity(CertificateAuthority cluster)
-    {
-        _authority = new(() => Derive(cluster));
-        _client = new(() => Issue(_authority.Value));
-    }
+    public FrontProxyIdentity(CertificateAuthority cluster) => Replace([cluster]);
 
-    /// <summary>The CA certificate. Its signature differs between servers, but its name and key do not.</summary>
-    internal string AuthorityPem => _authority.Value.ExportCertificatePem();
+    /// <summary>The CA certificates. Signatures differ between servers, but names and keys do not.</summary>
+    internal string AuthorityPem => string.Join('\n', _authorities.Value.Select(one => one.ExportCertificatePem()));
 
     /// <summary>The client certificate. Its key exists only in this process.</summary>
     internal SslStreamCertificateContext Client => _client.Value;
 
-    /// <summary>Returns whether a PEM certificate is this CA's, as created by any server.</summary>
+    /// <param name="cluster">
+    /// The cluster's CAs, oldest first. That one is used until it is retired, which gives backends time to reload.
+    /// </param>
+    [MemberNotNull(nameof(_authorities), nameof(_client))]
+    public void Replace(IReadOnlyList<CertificateAuthority> cluster)
+    {
+        var authorities = _authorities = new(() => [.. cluster.Select(Derive)]);
+        _client = new(() => Issue(authorities.Value[0]));
+    }
+
+    /// <summary>Returns whether PEM certificates are these CAs', as created by any server.</summary>
     internal bool IsAuthority(string pem)
     {
         var certificates = new X509Certificate2Collection();
@@ -42,8 +49,9 @@ public sealed class FrontProxyIdentity
             return false;
         }
 
-        return certificates is [var only] && only.Subject == _authority.Value.Subject
-            && only.GetPublicKeyString() == _authority.Value.GetPublicKeyString();
+        return certificates.Select(KeyOf).SequenceEqual(_authorities.Value.Select(KeyOf));
+
+        static (string, string) KeyOf(X509Certificate2 one) => (one.Subject, one.GetPublicKeyString());
     }
 
     private static X509Certificate2 Derive(CertificateAuthority cluster)

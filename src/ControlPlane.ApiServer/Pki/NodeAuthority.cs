@@ -3,16 +3,19 @@ using ControlPlane.ApiServer.Authentication;
 namespace ControlPlane.ApiServer.Pki;
 
 /// <summary>Issues join tokens and node certificates with the CA's key (ADR 19).</summary>
-public sealed class NodeAuthority(CertificateAuthority authority, TimeProvider time) : INodeAuthority
+/// <param name="authority">Returns the active CA.</param>
+/// <param name="keyFor">Returns the current secret key for a purpose.</param>
+public sealed class NodeAuthority(Func<CertificateAuthority> authority, Func<string, byte[]> keyFor, TimeProvider time)
+    : INodeAuthority
 {
-    private readonly SignedTickets _tokens = new(authority.DeriveKey("controlplane join tokens"), time);
+    private readonly SignedTickets _tokens = new(() => keyFor("controlplane join tokens"), time);
 
-    public bool IsJoinToken(string secret) => _tokens.IsValid(secret);
+    public string? NodeOfJoinToken(string secret) => _tokens.PayloadOf(secret);
 
-    public (string Token, DateTimeOffset Expires) IssueJoinToken(TimeSpan lifetime)
+    public (string Token, DateTimeOffset Expires) IssueJoinToken(TimeSpan lifetime, string node = "")
     {
-        var (ticket, expires) = _tokens.Issue(lifetime);
-        return ($"{authority.Fingerprint}.{ticket}", expires);
+        var (ticket, expires) = _tokens.Issue(lifetime, node);
+        return ($"{authority().Fingerprint}.{ticket}", expires);
     }
 
     public string IssueNode(NodeScope scope, string certificateRequestPem)
@@ -20,6 +23,6 @@ public sealed class NodeAuthority(CertificateAuthority authority, TimeProvider t
         var request = ClientCertificateSigner.Parse(certificateRequestPem);
         using var key = request.PublicKey.GetECDsaPublicKey();
         if (key is not { KeySize: 256 }) throw new FormatException("its key is not an ECDSA key on the curve P-256");
-        return authority.SignClient(scope.UserName, Caller.Nodes, request.PublicKey, time.GetUtcNow());
+        return authority().SignClient(scope.UserName, Caller.Nodes, request.PublicKey, time.GetUtcNow());
     }
 }

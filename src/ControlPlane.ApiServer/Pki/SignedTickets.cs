@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Pki;
 /// in Unix seconds. Every server of the cluster has the key. Thread-safe.
 /// </summary>
 /// <param name="key">Use a separate key per purpose, so that a ticket for one purpose is invalid for another.</param>
-public sealed class SignedTickets(byte[] key, TimeProvider time)
+public sealed class SignedTickets(Func<byte[]> key, TimeProvider time)
 {
     // Tickets redeemed or revoked on this server, kept until they expire. Not shared with other servers.
     private readonly ConcurrentDictionary<string, long> _revoked = new(StringComparer.Ordinal);
@@ -64,5 +64,5 @@ public sealed class SignedTickets(byte[] key, TimeProvider time)
     }
 
     private string SignatureOf(string claim) =>
-        Base64Url.EncodeToString(HMACSHA256.HashData(key, Encoding.UTF8.GetBytes(claim)));
+        Base64Url.EncodeToString(HMACSHA256.HashData(key(), Encoding.UTF8.GetBytes(claim)));
 }

@@ -17,6 +17,14 @@ public sealed record ClientConfig
     public X509Certificate2Collection CertificateAuthorities { get; init; } = [];
 
     /// <summary>
+    /// Returns what the cluster last reported, which overrides <see cref="CertificateAuthorities"/>, or null. Optional.
+    /// </summary>
+    public Func<ClusterTrust?>? Trust { get; init; }
+
+    /// <summary>The CAs of <see cref="Trust"/> if it has any, and otherwise the configured ones.</summary>
+    public X509Certificate2Collection CurrentAuthorities => Trust?.Invoke()?.Authorities ?? CertificateAuthorities;
+
+    /// <summary>
     /// Returns the client certificate with its private key. Called for each new connection to allow rotation. Optional.
     /// </summary>
     public Func<X509Certificate2>? ClientCertificate { get; init; }

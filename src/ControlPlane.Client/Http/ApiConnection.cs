@@ -28,9 +28,11 @@ public sealed class ApiConnection : IDisposable
     private static readonly TimeSpan SlowConnectTimeout = TimeSpan.FromSeconds(20);
 
     private readonly ClientConfig _config;
-    private readonly HttpMessageInvoker _http;
-    private readonly HttpMessageInvoker _slowHttp;
+    private readonly bool _hasOwnHandlers;
     private readonly TimeProvider _time;
+    private volatile HttpMessageInvoker _http;
+    private volatile HttpMessageInvoker _slowHttp;
+    private HttpMessageInvoker[] _replaced = [];
     private volatile Uri[] _servers;
     private int _current;
 
@@ -43,6 +45,7 @@ public sealed class ApiConnection : IDisposable
         _config = config;
         _servers = [.. config.Servers];
         _time = time ?? TimeProvider.System;
+        _hasOwnHandlers = handler is null;
         _http = new(handler ?? NewHandler(config, ConnectTimeout));
         _slowHttp = new(handler ?? NewHandler(config, SlowConnectTimeout), disposeHandler: handler is null);
     }
@@ -75,6 +78,20 @@ public sealed class ApiConnection : IDisposable
     public void LearnServers(IEnumerable<Uri> servers) =>
         _servers = [.. _config.Servers.Concat(servers).DistinctBy(server => server.Authority)];
 
+    /// <summary>
+    /// Sends later requests over new connections, with the current client certificate and CAs. Open requests continue.
+    /// Calls must not overlap.
+    /// </summary>
+    public void Reconnect()
+    {
+        if (!_hasOwnHandlers) return;
+        // A request may be about to use the present handlers, so they are disposed one call later.
+        foreach (var unused in _replaced) unused.Dispose();
+        _replaced = [_http, _slowHttp];
+        _http = new(NewHandler(_config, ConnectTimeout));
+        _slowHttp = new(NewHandler(_config, SlowConnectTimeout));
+    }
+
     /// <summary>Sends a request and returns once the headers of a successful response arrive.</summary>
     /// <param name="pathAndQuery">The escaped path and query, relative to the server's root.</param>
     /// <param name="body">The request body, or null.</param>
@@ -91,7 +108,7 @@ public sealed class ApiConnection : IDisposable
     {
         var isRead = method == HttpMethod.Get;
         var unreachable = 0;
-        var (http, hasTimedOut) = (_http, false);
+        var (isSlow, hasTimedOut) = (false, false);
         for (var attempt = 1; ; attempt++)
         {
             var at = Volatile.Read(ref _current);
@@ -101,7 +118,7 @@ public sealed class ApiConnection : IDisposable
             HttpResponseMessage response;
             try
             {
-                response = await SendOnceAsync(http, request, cancellationToken);
+                response = await SendOnceAsync(isSlow ? _slowHttp : _http, request, cancellationToken);
             }
             catch (HttpRequestException error)
             {
@@ -112,8 +129,8 @@ public sealed class ApiConnection : IDisposable
                 // retries.
                 if (++unreachable >= servers.Length)
                 {
-                    if (!hasTimedOut || http == _slowHttp) throw Unreachable(server, method, wasSent, error);
-                    (http, unreachable) = (_slowHttp, 0);
+                    if (!hasTimedOut || isSlow) throw Unreachable(server, method, wasSent, error);
+                    (isSlow, unreachable) = (true, 0);
                 }
 
                 FailOver(at);
@@ -192,6 +209,7 @@ public sealed class ApiConnection : IDisposable
 
     public void Dispose()
     {
+        foreach (var unused in _replaced) unused.Dispose();
         _slowHttp.Dispose();
         _http.Dispose();
     }

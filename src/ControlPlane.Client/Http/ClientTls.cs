@@ -14,7 +14,7 @@ public static class ClientTls
     /// </summary>
     public static SslClientAuthenticationOptions Of(ClientConfig config)
     {
-        var tls = config.SkipsServerVerification ? AcceptingAnyServer() : Trusting(config.CertificateAuthorities);
+        var tls = config.SkipsServerVerification ? AcceptingAnyServer() : Trusting(config.CurrentAuthorities);
         tls.TargetHost = config.ServerName;
         if (config.ClientCertificate is { } certificate)
         {

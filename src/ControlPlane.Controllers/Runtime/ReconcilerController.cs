@@ -55,6 +55,12 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
 
     protected PlanExecutor Executor { get; }
 
+    /// <summary>Requeues all objects, after a change of an input that is not an API object.</summary>
+    public void Resync()
+    {
+        foreach (var item in _primary.Cache.All()) Queue.Add(new(item.Namespace, item.Name));
+    }
+
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_informers.Select(informer => informer.WhenSynced(cancellationToken)));
 

@@ -11,8 +11,8 @@ namespace ControlPlane.Controllers.ServiceAccounts;
 /// Creates the <c>default</c> ServiceAccount in every namespace and, if the cluster's CA is configured, the
 /// <c>kube-root-ca.crt</c> ConfigMap.
 /// </summary>
-/// <param name="caCertificate">The CA certificate in PEM, or null to skip the ConfigMap.</param>
-public sealed class NamespaceDefaults(string? caCertificate) : IReconciler<Namespace>
+/// <param name="authorities">Returns the CA certificates in PEM. Null skips the ConfigMap.</param>
+public sealed class NamespaceDefaults(Func<string>? authorities) : IReconciler<Namespace>
 {
     private const string AccountName = "default";
     private const string CaName = "kube-root-ca.crt";
@@ -35,10 +35,10 @@ public sealed class NamespaceDefaults(string? caCertificate) : IReconciler<Names
                 KindJson.ToDocument(new ServiceAccount { Metadata = new() { Name = AccountName, Namespace = name } }));
         }
 
-        if (caCertificate is null) return plan;
+        if (authorities?.Invoke() is not { } caCertificate) return plan;
         if (world.Get<ConfigMap>(name, CaName) is not { } map)
         {
-            return plan.Create(ConfigMap.Resource, BuildCaConfigMap(name));
+            return plan.Create(ConfigMap.Resource, BuildCaConfigMap(name, caCertificate));
         }
 
         return map.Data?.GetValueOrDefault(CaKey) == caCertificate
@@ -46,12 +46,12 @@ public sealed class NamespaceDefaults(string? caCertificate) : IReconciler<Names
             : plan.Patch(map, new JsonObject { ["data"] = new JsonObject { [CaKey] = caCertificate } });
     }
 
-    private JsonObject BuildCaConfigMap(string @namespace)
+    private static JsonObject BuildCaConfigMap(string @namespace, string caCertificate)
     {
         var document = KindJson.ToDocument(new ConfigMap
         {
             Metadata = new() { Name = CaName, Namespace = @namespace },
-            Data = new Dictionary<string, string> { [CaKey] = caCertificate! },
+            Data = new Dictionary<string, string> { [CaKey] = caCertificate },
         });
         document["metadata"]!["annotations"] = new JsonObject
         {

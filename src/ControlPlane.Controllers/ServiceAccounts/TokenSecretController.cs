@@ -27,9 +27,9 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
     private readonly Informer _secrets;
     private readonly Informer _accounts;
     private readonly SecretTokenIssuer _issue;
-    private readonly string? _caCertificate;
+    private readonly Func<string>? _caCertificate;
 
-    public TokenSecretController(ControllerContext context, SecretTokenIssuer issue, string? caCertificate)
+    public TokenSecretController(ControllerContext context, SecretTokenIssuer issue, Func<string>? caCertificate)
         : base(context, "serviceaccount-token-controller", workers: 1)
     {
         (_issue, _caCertificate) = (issue, caCertificate);
@@ -40,6 +40,11 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
         {
             foreach (var secret in _secrets.Cache.InNamespace(change.Latest.Namespace!)) Enqueue(secret);
         });
+    }
+
+    public void Resync()
+    {
+        foreach (var secret in _secrets.Cache.All()) Enqueue(secret);
     }
 
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
@@ -110,7 +115,7 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
         var data = new JsonObject();
         Set("token", await _issue(secret, account.As<ServiceAccount>(), current));
         Set("namespace", secret.Metadata.Namespace);
-        Set("ca.crt", _caCertificate);
+        Set("ca.crt", _caCertificate?.Invoke());
         return data.Count == 0 ? null : new()
         {
             ["metadata"] = new JsonObject

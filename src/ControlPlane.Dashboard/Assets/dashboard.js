@@ -14,6 +14,7 @@ function showLogin(reason) {
   storage.removeItem('session');
   find('reason').textContent = reason;
   find('login').hidden = false;
+  fetch('/oidc/enabled').then(response => response.json()).then(on => { find('oidc').hidden = !on; }, () => {});
   for (const id of ['cluster', 'logout', 'find', 'when']) find(id).hidden = true;
   setState('not logged in');
 }

@@ -10,6 +10,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
@@ -172,11 +173,18 @@ public sealed class EtcdHost : IAsyncDisposable
                 OnAuthenticate = (_, handshake) =>
                 {
                     handshake.ServerCertificateContext = tls.Certificate.Context;
-                    handshake.CertificateChainPolicy = Trust.Only([tls.Authority]);
+                    handshake.CertificateChainPolicy = tls.Trust.NewPolicy();
                 },
                 ClientCertificateMode = ClientCertificateMode.RequireCertificate,
                 ClientCertificateValidation = (certificate, _, errors) =>
                     errors == SslPolicyErrors.None && tls.MayConnect(certificate),
+            });
+            listen.Use(next => async connection =>
+            {
+                var certificate = connection.Features.Get<ITlsConnectionFeature>()!.ClientCertificate!;
+                var isRejected = tls.Trust.RejectionOf(certificate);
+                using var watcher = tls.Trust.Watch(isRejected, connection.Abort);
+                if (!isRejected()) await next(connection);
             });
             listen.Use(SharedPort.Filter);
         });

@@ -38,7 +38,7 @@ public sealed record EtcdHostOptions
 }
 
 /// <param name="Certificate">The server certificate.</param>
-/// <param name="Authority">The CA that must have issued each client certificate.</param>
+/// <param name="Trust">Judges client certificates, also those of open connections.</param>
 /// <param name="MayConnect">Authorizes a client certificate. An authorized client has full access.</param>
 public sealed record EtcdTls(
-    RenewableCertificate Certificate, X509Certificate2 Authority, Func<X509Certificate2, bool> MayConnect);
+    RenewableCertificate Certificate, CertificateTrust Trust, Func<X509Certificate2, bool> MayConnect);

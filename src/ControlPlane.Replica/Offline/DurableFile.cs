@@ -1,3 +1,4 @@
+using System.Text;
 using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Offline;
@@ -15,6 +16,26 @@ public static class DurableFile
         CreateDirectory(directory);
         File.Move(temporary, target, overwrite: true);
         new DiskDirectory(directory).Sync();
+    }
+
+    /// <summary>Replaces a file, or a symbolic link's target, atomically with mode 0600. Durable on return.</summary>
+    public static void Write(string path, string text)
+    {
+        var given = new FileInfo(path);
+        path = given.LinkTarget is null ? given.FullName : given.ResolveLinkTarget(returnFinalTarget: true)!.FullName;
+        CreateDirectory(Path.GetDirectoryName(path)!);
+        var temporary = $"{path}.{Environment.ProcessId}.new";
+        using (var file = new FileStream(temporary, new FileStreamOptions
+        {
+            Mode = FileMode.Create,
+            Access = FileAccess.Write,
+            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+        }))
+        {
+            file.Write(Encoding.UTF8.GetBytes(text));
+        }
+
+        Publish(temporary, path);
     }
 
     /// <summary>Creates a directory and its missing parents with mode 0700, and syncs their entries.</summary>

@@ -35,8 +35,8 @@ internal sealed class PeerConnector(
         {
             TcpKeepAlive.Apply(socket);
             await socket.ConnectAsync(host, port, cancellationToken);
-            stream = new NetworkStream(socket, ownsSocket: true);
-            if (tls is not null) stream = await SecureAsync(stream, host, tls, cancellationToken);
+            stream = StreamOf(socket);
+            if (tls is not null) await SecureAsync((PeerStream)stream, host, tls, cancellationToken);
             await Frame.WriteAsync(
                 stream,
                 new Hello(
@@ -77,10 +77,10 @@ internal sealed class PeerConnector(
     public async Task<(Stream Stream, Hello Hello)?> AcceptAsync(
         Socket socket, ILogger logger, CancellationToken cancellationToken)
     {
-        Stream stream = new NetworkStream(socket, ownsSocket: true);
+        var stream = StreamOf(socket);
         try
         {
-            if (tls is not null) stream = await SecureAsync(stream, tls, cancellationToken);
+            if (tls is not null) await SecureAsync((PeerStream)stream, tls, cancellationToken);
             var first = await Frame.ReadAsync(stream, cancellationToken);
             if (first is null)
             {
@@ -121,10 +121,12 @@ internal sealed class PeerConnector(
         }
     }
 
-    private static async Task<Stream> SecureAsync(
-        Stream inner, string host, PeerTls tls, CancellationToken cancellationToken)
+    private Stream StreamOf(Socket socket) =>
+        tls is null ? new NetworkStream(socket, ownsSocket: true) : new PeerStream(socket);
+
+    private static async Task SecureAsync(
+        PeerStream secured, string host, PeerTls tls, CancellationToken cancellationToken)
     {
-        var secured = new SslStream(inner);
         await secured.AuthenticateAsClientAsync(
             new SslClientAuthenticationOptions
             {
@@ -137,12 +139,11 @@ internal sealed class PeerConnector(
                 EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             },
             cancellationToken);
-        return secured;
+        secured.RequireTrust(tls.Trust);
     }
 
-    private static async Task<Stream> SecureAsync(Stream inner, PeerTls tls, CancellationToken cancellationToken)
+    private static async Task SecureAsync(PeerStream secured, PeerTls tls, CancellationToken cancellationToken)
     {
-        var secured = new SslStream(inner);
         await secured.AuthenticateAsServerAsync(
             new SslServerAuthenticationOptions
             {
@@ -152,13 +153,13 @@ internal sealed class PeerConnector(
                 EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             },
             cancellationToken);
-        return secured;
+        secured.RequireTrust(tls.Trust);
     }
 
     // Both ends of a peer connection must present a server certificate.
     private static X509ChainPolicy PeerChainPolicy(PeerTls tls)
     {
-        var policy = Trust.Only(tls.Authorities);
+        var policy = tls.Trust.NewPolicy();
         policy.ApplicationPolicy.Add(new(ServerAuthentication));
         return policy;
     }

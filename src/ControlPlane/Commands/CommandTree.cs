@@ -41,6 +41,7 @@ internal static class CommandTree
         root.Add(TokenCommand.Create(terminal));
         root.Add(UserCommand.Create(terminal));
         root.Add(FeatureCommand.Create(terminal));
+        root.Add(KeysCommand.Create(terminal));
         root.Add(MemberCommand.Create(terminal));
         root.Add(MoveLeaderCommand.Create(terminal));
         root.Add(SnapshotCommand.Create(terminal));

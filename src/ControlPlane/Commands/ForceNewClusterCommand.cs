@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
+using ControlPlane.Security;
 
 namespace ControlPlane.Commands;
 
@@ -29,6 +30,11 @@ internal static class ForceNewClusterCommand
             Description = "Peer address that it advertises to new members (default: its previous address)",
             HelpName = "HOST:PORT",
         };
+        var keyFile = new Option<string?>("--encryption-key-file")
+        {
+            Description = "That server's key file (default DIR/pki/encryption.keys)",
+            HelpName = "FILE",
+        };
         var accept = new Option<bool>("--yes-i-accept-data-loss")
         {
             Description = "Confirm that writes stored only on the lost servers will be discarded (required)",
@@ -39,7 +45,7 @@ internal static class ForceNewClusterCommand
             controlplane member force-new-cluster --data s1 --name s1 --yes-i-accept-data-loss
             """)
         {
-            data, name, address, accept,
+            data, name, address, keyFile, accept,
         };
         command.SetAction(parsed =>
         {
@@ -54,8 +60,10 @@ internal static class ForceNewClusterCommand
 
             try
             {
+                var keys = EncryptionKeyFile.Load(
+                    parsed.GetValue(keyFile) ?? EncryptionKeyFile.DefaultIn(parsed.GetValue(data)!));
                 var report = ForcedCluster.Create(Path.Combine(parsed.GetValue(data)!, "store"),
-                    parsed.GetValue(name)!, parsed.GetValue(address), TimeProvider.System.GetUtcNow());
+                    parsed.GetValue(name)!, parsed.GetValue(address), TimeProvider.System.GetUtcNow(), keys);
                 Print(report, parsed.GetValue(name)!, parsed.GetValue(data)!, terminal);
                 return ExitCode.Success;
             }

@@ -136,6 +136,11 @@ internal static class SnapshotCommand
                 + $"{string.Join(", ", members.Select(member => $"{member.Name}={member.Address}"))}");
             terminal.Out.WriteLine(
                 $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
+            if (plan.Source.EncryptionKeyId is { } key)
+            {
+                terminal.Out.WriteLine($"needs key {key} in pki/encryption.keys or --encryption-key-file to start");
+            }
+
             if (parsed.GetValue(dryRun))
             {
                 terminal.Out.WriteLine($"dry run: nothing was written; {store} is empty");
@@ -200,6 +205,7 @@ internal static class SnapshotCommand
             ["log index", $"{Format(report.Index)}, term {Format(report.Term)}"],
             ["revision", $"{Format(report.Revision)}, history from {Format(report.CompactionFloor)}"],
             ["keys", Format(report.KeyCount)],
+            ["encryption key", report.EncryptionKeyId ?? "none needed"],
             ["leases", Format(report.LeaseCount)],
             ["state hash", report.StateHash.ToString("x16", CultureInfo.InvariantCulture)],
             ["size", $"{Format(report.SizeBytes)} bytes, all checksums verified"],
@@ -232,6 +238,7 @@ internal static class SnapshotCommand
         ["revision"] = report.Revision,
         ["compactionFloor"] = report.CompactionFloor,
         ["keys"] = report.KeyCount,
+        ["encryptionKey"] = report.EncryptionKeyId,
         ["leases"] = report.LeaseCount,
         ["stateHash"] = report.StateHash.ToString("x16", CultureInfo.InvariantCulture),
         ["sizeBytes"] = report.SizeBytes,

@@ -59,7 +59,7 @@ internal static class AgentCommand
             var runTime = given[AgentFlags.SimulatedRunSeconds] is { } seconds
                 ? Saturating.Seconds(Positive(AgentFlags.SimulatedRunSeconds, seconds)) : (TimeSpan?)null;
             var credentials = await ConnectAsync(directory, scope, given, log, stop);
-            using var connector = new AgentConnector(credentials.Config);
+            await using var connector = new AgentConnector(credentials, log);
             var options = connector.Options(directory) with { NodeName = name, Logger = log };
             options = options with
             {
@@ -73,12 +73,7 @@ internal static class AgentCommand
                 SimulatedRunTime = runTime ?? options.SimulatedRunTime,
             };
             if (count is not null) options = Simulated(options, count.Value);
-            using var stopping = CancellationTokenSource.CreateLinkedTokenSource(stop);
-            var renewal = credentials.RenewAsync(connector.Client.Connection, log, stopping.Token);
-            var code = await RunAsync(options, log, stop);
-            await stopping.CancelAsync();
-            await renewal;
-            return code;
+            return await RunAsync(options, log, stop);
         });
         return command;
     }

@@ -3,25 +3,28 @@ using ControlPlane.Agent;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Security;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
 /// <summary>
 /// Provides an agent's connections to the servers: the API over HTTPS, and WebSockets with the same credentials.
+/// Renews those until it is disposed.
 /// </summary>
-internal sealed class AgentConnector : IDisposable
+internal sealed class AgentConnector : IAsyncDisposable
 {
     private readonly ApiConnection _connection;
     private readonly ClientConfig _config;
-    private readonly HttpMessageInvoker _sockets;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _renewal;
 
-    public AgentConnector(ClientConfig config)
+    public AgentConnector(NodeCredentials credentials, ILogger logger)
     {
-        _config = config;
-        _connection = new ApiConnection(config);
+        _config = credentials.Config;
+        _connection = new ApiConnection(_config);
         Client = new HttpResourceClient(_connection);
-        _sockets = new HttpMessageInvoker(
-            new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(15), SslOptions = ClientTls.Of(config) });
+        _renewal = credentials.RenewAsync(_connection, logger, _stopping.Token);
     }
 
     public HttpResourceClient Client { get; }
@@ -36,14 +39,19 @@ internal sealed class AgentConnector : IDisposable
         OnServersKnown = servers => _connection.LearnServers(servers),
     };
 
-    public void Dispose()
+    public async ValueTask DisposeAsync()
     {
-        _sockets.Dispose();
+        await _stopping.CancelAsync();
+        await _renewal;
         _connection.Dispose();
+        _stopping.Dispose();
     }
 
     private async Task<WebSocket> ConnectAsync(Uri address, CancellationToken cancellationToken)
     {
+        // A handler per socket picks up rotated CAs. An upgraded connection outlives its handler.
+        using var http = new HttpMessageInvoker(
+            new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(15), SslOptions = ClientTls.Of(_config) });
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
 
@@ -52,7 +60,7 @@ internal sealed class AgentConnector : IDisposable
         if (_config.BearerToken is { } token) socket.Options.SetRequestHeader("Authorization", $"Bearer {token()}");
         try
         {
-            await socket.ConnectAsync(address, _sockets, cancellationToken);
+            await socket.ConnectAsync(address, http, cancellationToken);
             return socket;
         }
         catch

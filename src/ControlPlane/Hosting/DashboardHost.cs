@@ -42,6 +42,7 @@ internal sealed class DashboardHost : IAsyncDisposable
                 ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
                 new ServerAccess(api, store, identity)),
             identity.Dashboard, TimeProvider.System, stopping.Token);
+        app.MapSingleSignOn(api.Oidc is { } oidc ? new DashboardSignOn(oidc, identity.Dashboard) : null);
         await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);
         return new(app, stopping);
     }

@@ -36,7 +36,7 @@ internal static class EtcdEndpoint
                     Listen = listen,
                     HasSecurePeers = true,
                     PublishesUrls = true,
-                    Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Authority, IsAdministrator) : null,
+                    Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Trust, IsAdministrator) : null,
                 },
                 store,
                 store,

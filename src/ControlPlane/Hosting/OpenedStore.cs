@@ -65,7 +65,8 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                 Join = settings.Join ?? [],
                 PeerListen = settings.PeerListen,
                 PeerAdvertise = settings.PeerAdvertise,
-                Tls = new PeerTls(identity.Certificate, [identity.Authority]),
+                Tls = new PeerTls(identity.PeerCertificate, identity.Trust),
+                Encryption = identity.Encryption,
                 Logger = log,
                 QuotaBytes = settings.QuotaBytes,
             };

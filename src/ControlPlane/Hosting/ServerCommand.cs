@@ -70,6 +70,8 @@ internal static class ServerCommand
             Etcd = EtcdSettings.Of(
                 given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix],
                 given[ServerFlags.EtcdCaFile], given[ServerFlags.EtcdCertFile], given[ServerFlags.EtcdKeyFile]),
+            KeyFile = given[ServerFlags.KeyFile],
+            Oidc = ServerFlags.Oidc.Read(given),
             QuotaBytes = Bytes(given, ServerFlags.Quota),
             RegistryQuotaBytes = Bytes(given, ServerFlags.RegistryQuota),
             RegistryNamespaceQuotaBytes = Bytes(given, ServerFlags.RegistryNamespaceQuota),
@@ -152,6 +154,11 @@ internal static class ServerCommand
 
     private static ServerSettings Validate(ServerSettings settings)
     {
+        if (settings is { KeyFile: not null, Etcd: not null })
+        {
+            throw new UsageException("--encryption-key-file has no effect with --etcd-servers; encrypt etcd's disks");
+        }
+
         if (settings.IsNewCluster && settings.Members is null)
         {
             throw new UsageException(

@@ -76,6 +76,12 @@ internal static class ServerFlags
     public static readonly Setting EtcdKeyFile =
         Table.Add("etcd-keyfile", "FILE", "PEM key for --etcd-certfile.");
 
+    public static readonly Setting KeyFile = Table.Add(
+        "encryption-key-file", "FILE",
+        "The keys that encrypt Secrets at rest (default DIR/pki/encryption.keys). Keep it on another disk.");
+
+    public static readonly OidcFlags Oidc = new(Table);
+
     public static readonly Setting Quota = Table.Add(
         "quota", "BYTES",
         "Maximum total size of all keys and values, such as 4Gi. The leader's value applies to all servers "

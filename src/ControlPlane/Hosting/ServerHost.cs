@@ -41,8 +41,8 @@ internal sealed class ServerHost : IAsyncDisposable
         Identity = identity;
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new(
-            settings.DataDirectory, Url, identity.AuthorityPem, api.Tokens.IssueFor,
-            path => AdminKubeConfig.Write(path, [Url], Identity)));
+            settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
+            path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
@@ -50,10 +50,11 @@ internal sealed class ServerHost : IAsyncDisposable
             api.Client,
             new ControllerOptions
             {
-                CaCertificate = identity.AuthorityPem,
+                CaCertificate = () => identity.AuthorityPem,
+                NextKeyChange = () => identity.Changed,
                 Nodes = nodes,
                 IssueSecretToken = api.Tokens.IssueForSecretAsync,
-                SignCertificate = identity.Signer.Sign,
+                SignCertificate = identity.SignRequest,
             },
             logger: log,
             others: [.. others]);
@@ -61,7 +62,9 @@ internal sealed class ServerHost : IAsyncDisposable
             IdleGc.RunAsync(_stopping.Token),
             HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
         _leaderTasks = new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
-        _renewal = new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token);
+        _renewal = Task.WhenAll(
+            new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token),
+            new KeySync(settings.Name, identity, opened.Store, log).RunAsync(_stopping.Token));
     }
 
     public PkiDirectory Identity { get; }
@@ -104,7 +107,7 @@ internal sealed class ServerHost : IAsyncDisposable
             advertised[..advertised.LastIndexOf(':')]] : [settings.Listen.Address.ToString()];
         // Parallelize startup: preload the API server's code while opening the keys and the log.
         var loading = Task.Run(ApiServerHost.WarmUp, CancellationToken.None);
-        var identity = OpenIdentity(settings.DataDirectory, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
+        var identity = OpenIdentity(settings, log, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
         var opened = await OpenedStore.OpenAsync(settings, identity, log, cancellationToken);
         try
         {
@@ -197,11 +200,12 @@ internal sealed class ServerHost : IAsyncDisposable
         }
     }
 
-    private static PkiDirectory OpenIdentity(string dataDirectory, string[] hosts)
+    private static PkiDirectory OpenIdentity(ServerSettings settings, ConsoleLog log, string[] hosts)
     {
+        var dataDirectory = settings.DataDirectory;
         try
         {
-            return PkiDirectory.OpenOrCreate(dataDirectory, hosts, TimeProvider.System);
+            return PkiDirectory.OpenOrCreate(dataDirectory, hosts, TimeProvider.System, settings.KeyFile, log);
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
@@ -220,11 +224,13 @@ internal sealed class ServerHost : IAsyncDisposable
             {
                 Listen = [settings.Listen],
                 ServerCertificate = identity.Certificate,
-                ClientAuthority = identity.Authority,
-                AuthorityPem = identity.AuthorityPem,
+                ClientTrust = identity.Trust,
+                AuthorityPem = () => identity.AuthorityPem,
                 FrontProxy = identity.FrontProxy,
                 Nodes = identity.Nodes,
-                TokenKeys = identity.TokenKeys,
+                TokenKeys = () => identity.Keys.TokenKeys,
+                Keys = new KeyAdministration(identity, store, TimeProvider.System),
+                Oidc = settings.Oidc,
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
                 Ranges = settings.Ranges,
@@ -238,7 +244,7 @@ internal sealed class ServerHost : IAsyncDisposable
                     PeerTls = () => new()
                     {
                         ClientCertificateContext = identity.Certificate.Context,
-                        CertificateChainPolicy = Trust.Only([identity.Authority]),
+                        CertificateChainPolicy = identity.Trust.NewPolicy(),
                     },
                 },
                 AdvertisedAddress = settings.Advertise,

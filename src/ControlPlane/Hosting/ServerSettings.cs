@@ -1,6 +1,7 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Oidc;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Hosting;
@@ -49,6 +50,11 @@ internal sealed record ServerSettings(
 
     /// <summary>The external etcd cluster, or null to use the embedded store.</summary>
     public EtcdSettings? Etcd { get; init; }
+
+    /// <summary>The encryption key file, or null for the one in <c>pki</c>.</summary>
+    public string? KeyFile { get; init; }
+
+    public OidcOptions? Oidc { get; init; }
 
     public NodeLossTimes NodeLoss { get; init; } = new();
 

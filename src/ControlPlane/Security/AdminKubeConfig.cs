@@ -1,3 +1,5 @@
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Security;
@@ -7,9 +9,17 @@ internal static class AdminKubeConfig
 {
     /// <param name="servers">The server URLs. kubectl uses the first.</param>
     public static void Write(string path, IReadOnlyList<Uri> servers, PkiDirectory identity) =>
-        KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml(
-            "controlplane", "kubernetes-admin",
-                servers, identity.AuthorityPem, identity.Admin.CertificatePem, identity.Admin.KeyPem));
+        Write(path, servers, identity.AuthorityPem, identity.Admin);
+
+    /// <summary>Replaces the credentials in the file, if it exists and is the administrator's.</summary>
+    public static void Update(string path, string authorityPem, IssuedCertificate admin)
+    {
+        if (File.Exists(path) && TryLoad(path) is { ClientCertificate: { } certificate } existing
+            && certificate().GetNameInfo(X509NameType.SimpleName, false) == PkiDirectory.AdminName)
+        {
+            Write(path, existing.Servers, authorityPem, admin);
+        }
+    }
 
     /// <summary>Writes the file unless it already has the current certificate and the server's port. Server addresses
     /// from <c>controlplane init</c> are kept.</summary>
@@ -26,6 +36,10 @@ internal static class AdminKubeConfig
 
         return path;
     }
+
+    private static void Write(string path, IReadOnlyList<Uri> servers, string authorityPem, IssuedCertificate admin) =>
+        KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml(
+            "controlplane", PkiDirectory.AdminName, servers, authorityPem, admin.CertificatePem, admin.KeyPem));
 
     private static ClientConfig? TryLoad(string path)
     {

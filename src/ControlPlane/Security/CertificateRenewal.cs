@@ -2,16 +2,16 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Security;
 
-/// <summary>Renews a running server's certificates before they expire, without a restart.</summary>
+/// <summary>Renews a running server's certificates before they expire, and after the clock is corrected.</summary>
 internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider time, ILogger logger)
 {
-    // Renewal starts 30 days before expiry, which allows about sixty attempts.
-    private static readonly TimeSpan Interval = TimeSpan.FromHours(12);
+    // Also how long clients stay locked out after a wrong clock is corrected.
+    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     /// <summary>Runs until canceled, then completes normally.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        while (await IsNextDueAsync(stopping))
+        for (CheckClock(); await IsNextDueAsync(stopping); CheckClock())
         {
             try
             {
@@ -31,6 +31,16 @@ internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider tim
                     identity, identity.Certificate.Current.NotAfter, rejected.Message);
             }
         }
+    }
+
+    private void CheckClock()
+    {
+        var (authority, now) = (identity.Keys.Active.Authority.Certificate, time.GetUtcNow());
+        if (LeafPolicy.IsValidAt(authority, now)) return;
+        logger.LogError(
+            "the cluster's CA is valid from {Start:u} to {End:u}, but this host's time is {Now:u}, so TLS fails. "
+            + "Correct the clock. If it is right, replace the CA as docs/operations/keys.md describes",
+            authority.NotBefore.ToUniversalTime(), authority.NotAfter.ToUniversalTime(), now);
     }
 
     private async Task<bool> IsNextDueAsync(CancellationToken stopping)

@@ -11,7 +11,8 @@ namespace ControlPlane.Security;
 /// Issues the dashboard's login links and sessions, which carry their user's identity. They are valid on every server
 /// and survive restarts, but expire no later than the credential that requested the link.
 /// </summary>
-internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvider time) : IDashboardLogin
+/// <param name="keyFor">Returns the current secret key for a purpose.</param>
+internal sealed class DashboardLogin(Func<string, byte[]> keyFor, TimeProvider time) : IDashboardLogin
 {
     // The link on the server's console has no identity, which keeps it short.
     private const string ConsoleIdentity = "";
@@ -20,8 +21,8 @@ internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvide
     private static readonly TimeSpan SessionLifetime = TimeSpan.FromHours(12);
 
     // Servers without RBAC derive other keys. They must not accept these tickets, because they ignore the identity.
-    private readonly SignedTickets _links = new(authority.DeriveKey("controlplane dashboard user links"), time);
-    private readonly SignedTickets _sessions = new(authority.DeriveKey("controlplane dashboard user sessions"), time);
+    private readonly SignedTickets _links = new(() => keyFor("controlplane dashboard user links"), time);
+    private readonly SignedTickets _sessions = new(() => keyFor("controlplane dashboard user sessions"), time);
 
     /// <summary>Returns the user for the result of <see cref="IdentityOf"/>.</summary>
     public static Caller CallerOf(string identity)

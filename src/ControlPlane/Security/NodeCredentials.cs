@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
@@ -12,7 +13,8 @@ namespace ControlPlane.Security;
 
 /// <summary>
 /// An agent's client certificate, stored in <c>kubeconfig</c> in its data directory. It is obtained once with a join
-/// token or an administrator's kubeconfig, reloaded on each start, and renewed while the agent runs.
+/// token or an administrator's kubeconfig, reloaded on each start, and renewed while the agent runs: before it
+/// expires, and when the CA is rotated.
 /// </summary>
 internal sealed class NodeCredentials
 {
@@ -22,15 +24,18 @@ internal sealed class NodeCredentials
     // Renewal starts two thirds into a one-year lifetime, which leaves four months for retries.
     private static readonly TimeSpan RenewalRetryInterval = TimeSpan.FromHours(1);
 
-    // Timers support delays of at most 49 days.
-    private static readonly TimeSpan DelayMax = TimeSpan.FromDays(1);
+    // How soon an agent notices a rotation. 1,000 agents cause 100 small requests per second.
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(30);
 
-    private readonly string _path;
+    private readonly string? _path;
     private readonly NodeScope _scope;
     private readonly TimeProvider _time;
     private volatile X509Certificate2 _certificate;
+    private volatile ClusterTrust? _trust;
+    private long? _renewalAttemptedAt;
 
-    private NodeCredentials(string path, NodeScope scope, ClientConfig config, TimeProvider time)
+    private NodeCredentials(string? path, NodeScope scope, ClientConfig config, TimeProvider time)
     {
         _path = path;
         _scope = scope;
@@ -40,6 +45,7 @@ internal sealed class NodeCredentials
         {
             ClientCertificate = () => _certificate,
             BearerToken = null,
+            Trust = () => _trust,
             UserAgent = "controlplane-agent",
         };
     }
@@ -67,6 +73,15 @@ internal sealed class NodeCredentials
         return new(path, scope, config, time);
     }
 
+    /// <summary>Issues credentials for an agent in the server's own process. They are not stored.</summary>
+    public static NodeCredentials InProcess(PkiDirectory identity, Uri server, NodeScope scope) =>
+        new(null, scope, new()
+        {
+            Servers = [server],
+            ClientCertificate = identity.IssueNode(scope).ToCertificate,
+            CertificateAuthorities = [identity.Authority],
+        }, TimeProvider.System);
+
     /// <summary>Requests a certificate from a server and stores it.</summary>
     /// <param name="bootstrap">
     /// The bootstrap configuration, with a join token or an administrator's certificate.
@@ -80,58 +95,137 @@ internal sealed class NodeCredentials
     {
         using var connection = new ApiConnection(bootstrap);
         var path = PathIn(directory);
-        await RequestAsync(connection, path, scope, bootstrap, cancellationToken);
+        using var certificate = await RequestAsync(connection, path, scope, time, cancellationToken);
+        Save(path, scope, bootstrap, certificate);
         return new(path, scope, KubeConfig.Load(path).Resolve(), time);
     }
 
-    /// <summary>Renews the certificate each time two thirds of its lifetime have passed, until canceled.</summary>
+    /// <summary>Keeps the certificate and the trusted CAs current, until canceled.</summary>
+    /// <param name="connection">Made from <see cref="Config"/>. It is reconnected when either changes.</param>
     public async Task RenewAsync(ApiConnection connection, ILogger logger, CancellationToken cancellationToken)
     {
-        try
+        string? reported = null;
+        for (var isFirst = true; !cancellationToken.IsCancellationRequested; isFirst = false)
         {
-            while (true)
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            timeout.CancelAfter(RequestTimeout);
+            try
             {
-                var certificate = _certificate;
-                var due = certificate.NotAfter.ToUniversalTime() - ((certificate.NotAfter - certificate.NotBefore) / 3);
-                var wait = due - _time.GetUtcNow().UtcDateTime;
-                if (wait > TimeSpan.Zero)
+                // The first round does not poll, so as not to compete with the agent's start.
+                var hasChanged = !isFirst && await PollAsync(connection, timeout.Token);
+                hasChanged |= await RenewIfDueAsync(connection, logger, timeout.Token);
+                // A poll also confirms the change to the servers.
+                if (hasChanged) await PollAsync(connection, timeout.Token);
+                reported = null;
+            }
+            catch (Exception failure) when (failure is CommandException or ApiException or IOException
+                or UnauthorizedAccessException or OperationCanceledException or HttpRequestException)
+            {
+                if (await ProblemOfAsync(failure, timeout.Token) is { } problem && problem != reported)
                 {
-                    await Task.Delay(wait < DelayMax ? wait : DelayMax, _time, cancellationToken);
-                    continue;
-                }
-
-                try
-                {
-                    _certificate = await RequestAsync(connection, _path, _scope, Config, cancellationToken);
-                    logger.LogInformation("the certificate of {Nodes} was renewed until {End:yyyy-MM-dd}",
-                        _scope, _certificate.NotAfter.ToUniversalTime());
-                }
-                catch (Exception rejection) when (rejection is CommandException
-                    or ServerUnreachableException or IOException or UnauthorizedAccessException)
-                {
-                    logger.LogWarning(
-                        "the certificate of {Nodes} expires on {End:yyyy-MM-dd} and could not be renewed yet: {Reason}",
-                        _scope, certificate.NotAfter.ToUniversalTime(), rejection.Message);
-                    await Task.Delay(RenewalRetryInterval, _time, cancellationToken);
+                    logger.LogWarning("the certificate of {Nodes} {Problem}", _scope, reported = problem);
                 }
             }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down.
+
+            await Task.Delay(PollInterval, _time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
+    /// <returns>Whether the cluster's keys have changed.</returns>
+    private async Task<bool> PollAsync(ApiConnection connection, CancellationToken cancellationToken)
+    {
+        JsonNode? keys;
+        try
+        {
+            keys = JsonNode.Parse(await connection.FetchAsync(
+                HttpMethod.Post, IKeyAdministration.Root + IKeyAdministration.AgentAction,
+                Encoding.UTF8.GetBytes(new JsonObject { ["tokenKey"] = _trust?.TokenKeyId }.ToJsonString()),
+                cancellationToken: cancellationToken));
+        }
+        catch (ApiException rejection) when (rejection.Status.Code != 401)
+        {
+            // The server is busy, or too old to rotate keys.
+            return false;
+        }
+
+        var trust = new ClusterTrust([], keys.Text("tokenKey"));
+        trust.Authorities.ImportFromPem(keys.Text("authorities"));
+        var hasOtherAuthorities = !trust.Authorities.SequenceEqual(Config.CurrentAuthorities);
+        if (!hasOtherAuthorities && trust.TokenKeyId == _trust?.TokenKeyId) return false;
+        if (hasOtherAuthorities) Save(_path, _scope, Config with { Trust = () => trust }, _certificate);
+        _trust = trust;
+        if (hasOtherAuthorities) connection.Reconnect();
+        return true;
+    }
+
+    private async Task<bool> RenewIfDueAsync(
+        ApiConnection connection, ILogger logger, CancellationToken cancellationToken)
+    {
+        var present = _certificate;
+        var isRotated = _trust is { Authorities: [var active, ..] } && active.Subject != present.Issuer;
+        // The interval also applies after a success, because every certificate looks old to a clock that is ahead.
+        var isAged = _time.GetUtcNow() >= present.NotAfter - ((present.NotAfter - present.NotBefore) / 3)
+            && !(_renewalAttemptedAt is { } last && _time.GetElapsedTime(last) < RenewalRetryInterval);
+        if (!isRotated && !isAged) return false;
+        _renewalAttemptedAt = _time.GetTimestamp();
+        var renewed = await RequestAsync(connection, null, _scope, _time, cancellationToken);
+        Save(_path, _scope, Config, renewed);
+        _certificate = renewed;
+        connection.Reconnect();
+        logger.LogInformation("the certificate of {Nodes} was renewed until {End:yyyy-MM-dd}",
+            _scope, renewed.NotAfter.ToUniversalTime());
+        return true;
+    }
+
+    /// <summary>Returns null for an outage, which the rest of the agent reports.</summary>
+    private async Task<string?> ProblemOfAsync(Exception failure, CancellationToken cancellationToken)
+    {
+        var remedy = _path is null ? "Restart this process to get a new one" : $"Delete {_path} and restart the agent "
+            + $"with a token from `controlplane token create --node {_scope}`; its pods keep running";
+        if (failure is ApiException) return $"was revoked. {remedy}";
+        if (failure is OperationCanceledException) return null;
+        if (failure is not ServerUnreachableException)
+        {
+            return $"expires on {_certificate.NotAfter:yyyy-MM-dd} and could not be renewed yet: {failure.Message}";
+        }
+
+        try
+        {
+            // A failed handshake gives no reason, so ask without the certificate.
+            using var anonymous = new ApiConnection(Config with { ClientCertificate = null });
+            var trusted = new X509Certificate2Collection();
+            trusted.ImportFromPem(Encoding.UTF8.GetString(
+                await anonymous.FetchAsync(HttpMethod.Get, "/cacerts", cancellationToken: cancellationToken)));
+            return trusted.All(one => one.Subject != _certificate.Issuer) ? $"is from a retired CA. {remedy}"
+                : LeafPolicy.IsValidAt(_certificate, _time.GetUtcNow()) ? null : $"is not valid today. {remedy}";
+        }
+        catch (Exception outage) when (outage is IOException or ApiException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private static void Save(string? path, NodeScope scope, ClientConfig config, X509Certificate2 certificate)
+    {
+        if (path is null) return;
+        using var key = (AsymmetricAlgorithm?)certificate.GetECDsaPrivateKey() ?? certificate.GetRSAPrivateKey()!;
+        KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml("controlplane", scope.UserName, config.Servers,
+            config.CurrentAuthorities.ExportCertificatePems(), certificate.ExportCertificatePem(),
+            key.ExportPkcs8PrivateKeyPem()));
+    }
+
+    /// <param name="path">Where a joining agent will store the certificate. Null for a renewal.</param>
     private static async Task<X509Certificate2> RequestAsync(ApiConnection connection,
-        string path, NodeScope scope, ClientConfig config, CancellationToken cancellationToken)
+        string? path, NodeScope scope, TimeProvider time, CancellationToken cancellationToken)
     {
         // The private key never leaves this host. The server sees only the CSR.
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=agent", key, HashAlgorithmName.SHA256).CreateSigningRequestPem();
         var body = new JsonObject { ["node"] = scope.Pattern, ["certificateRequest"] = request };
         // Lets an agent without a certificate prove that it owns an existing node.
-        var pods = new DirectoryInfo(Path.Combine(Path.GetDirectoryName(path)!, "pods"));
-        if (pods.Exists && !File.Exists(path))
+        if (path is not null && !File.Exists(path)
+            && new DirectoryInfo(Path.Combine(Path.GetDirectoryName(path)!, "pods")) is { Exists: true } pods)
         {
             body["podUids"] = new JsonArray([.. pods.EnumerateDirectories().Take(PodUidsMax).Select(pod => pod.Name)]);
         }
@@ -159,12 +253,12 @@ internal sealed class NodeCredentials
 
         var certificate = response?["certificate"]?.ToString() ?? throw new CommandException(
             "the server's response has no certificate; check that the agent and server versions match");
-        var authorities =
-            string.Join('\n', config.CertificateAuthorities.Select(authority => authority.ExportCertificatePem()));
-        var keyPem = key.ExportPkcs8PrivateKeyPem();
-        KubeConfigWriter.Write(path,
-            KubeConfigWriter.ToYaml("controlplane", scope.UserName, config.Servers, authorities, certificate, keyPem));
-        return X509Certificate2.CreateFromPem(certificate, keyPem);
+        var issued = X509Certificate2.CreateFromPem(certificate, key.ExportPkcs8PrivateKeyPem());
+
+        // Storing a certificate from a server with a wrong clock would lock this agent out once that is corrected.
+        return LeafPolicy.IsValidAt(issued, time.GetUtcNow()) ? issued : throw new CommandException(
+            $"the server issued a certificate that starts at {issued.NotBefore.ToUniversalTime():u}, but this host's "
+            + $"time is {time.GetUtcNow():u}; correct the clock of the server or of this host");
     }
 
     private static string PathIn(string directory) => Path.Combine(directory, "kubeconfig");

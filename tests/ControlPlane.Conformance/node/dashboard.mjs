@@ -33,7 +33,8 @@ const browser = await chromium.launch({
   executablePath,
   args: ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
 });
-const context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
+// The tests' identity provider has a certificate from their own CA.
+const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 1280, height: 900 } });
 const page = await context.newPage();
 const mistakes = [];
 page.on("pageerror", (error) => mistakes.push(error.message));

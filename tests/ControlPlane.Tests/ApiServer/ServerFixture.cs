@@ -58,7 +58,7 @@ public sealed class ServerFixture : IAsyncLifetime
             [SimulatedToken] = new("system:node:sim-*", [Caller.Nodes]),
             [NobodyToken] = new("joe", []),
         },
-        AuthorityPem = "-----BEGIN CERTIFICATE-----\n",
+        AuthorityPem = () => "-----BEGIN CERTIFICATE-----\n",
         Yaml = new YamlCodec(),
     };
 

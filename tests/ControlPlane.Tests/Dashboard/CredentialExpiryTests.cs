@@ -19,7 +19,7 @@ public sealed class CredentialExpiryTests
     public async Task Links_sessions_and_live_streams_end_when_their_token_expires()
     {
         const string Board = "https://board.test";
-        var login = new DashboardLogin(CertificateAuthority.Create(_time.GetUtcNow()), _time);
+        var login = new DashboardLogin(CertificateAuthority.Create(_time.GetUtcNow()).DeriveKey, _time);
         await using var host = await ApiServerHost.StartAsync(ServerFixture.Options() with
         {
             Time = _time,
@@ -61,7 +61,7 @@ public sealed class CredentialExpiryTests
     [Fact]
     public void A_long_lived_credential_does_not_extend_a_session()
     {
-        var login = new DashboardLogin(CertificateAuthority.Create(_time.GetUtcNow()), _time);
+        var login = new DashboardLogin(CertificateAuthority.Create(_time.GetUtcNow()).DeriveKey, _time);
         var session = login.Redeem(login.IssueLink(new Caller("ann", []) { Expires = _time.GetUtcNow().AddYears(1) }))!;
         _time.Advance(TimeSpan.FromHours(11));
         Assert.NotNull(login.IdentityOf(session));

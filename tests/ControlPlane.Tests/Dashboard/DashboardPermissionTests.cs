@@ -48,7 +48,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     };
 
     private readonly DashboardLogin _login =
-        new(CertificateAuthority.Create(DateTimeOffset.UtcNow), TimeProvider.System);
+        new(CertificateAuthority.Create(DateTimeOffset.UtcNow).DeriveKey, TimeProvider.System);
 
     private readonly CancellationTokenSource _stopping = new();
     private WebApplication _app = null!;

@@ -53,9 +53,9 @@ public sealed class DashboardTests
     public void Sessions_are_valid_on_every_server_and_across_restarts_until_they_expire()
     {
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        var authority = CertificateAuthority.Create(time.GetUtcNow());
-        var (one, other, stranger) = (new DashboardLogin(authority, time), new DashboardLogin(authority, time),
-            new DashboardLogin(CertificateAuthority.Create(time.GetUtcNow()), time));
+        var keys = CertificateAuthority.Create(time.GetUtcNow()).DeriveKey;
+        var (one, other, stranger) = (new DashboardLogin(keys, time), new DashboardLogin(keys, time),
+            new DashboardLogin(CertificateAuthority.Create(time.GetUtcNow()).DeriveKey, time));
         var session = one.Redeem(other.IssueAdministratorLink())!;
         Assert.NotNull(one.IdentityOf(session));
         Assert.NotNull(other.IdentityOf(session));
@@ -353,7 +353,8 @@ public sealed class DashboardTests
             builder.Logging.ClearProviders();
             var app = builder.Build();
             app.Urls.Add("http://127.0.0.1:0");
-            var login = new DashboardLogin(CertificateAuthority.Create(DateTimeOffset.UtcNow), TimeProvider.System);
+            var login = new DashboardLogin(
+                CertificateAuthority.Create(DateTimeOffset.UtcNow).DeriveKey, TimeProvider.System);
             var (api, stopping) = (new TestApi(), new CancellationTokenSource());
             app.UseWebSockets();
             app.MapDashboard(

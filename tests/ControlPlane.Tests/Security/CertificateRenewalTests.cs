@@ -31,13 +31,15 @@ public sealed class CertificateRenewalTests : IDisposable
     public async Task Every_open_port_presents_the_renewed_certificate()
     {
         var identity = PkiDirectory.OpenOrCreate(_directory, ["known.example"], _time);
-        var anyPort = new IPEndPoint(IPAddress.Loopback, 0);
+        var (anyPort, trust) = (new IPEndPoint(IPAddress.Loopback, 0), identity.Trust);
         await using var api = await ApiServerHost.StartAsync(
-            new ApiServerOptions { Listen = [anyPort], ServerCertificate = identity.Certificate, ClientAuthority = identity.Authority }, new LocalStore(), CancellationToken.None);
+            new() { Listen = [anyPort], ServerCertificate = identity.Certificate, ClientTrust = trust },
+            new LocalStore(), CancellationToken.None);
         await using var etcd = await EtcdHost.StartAsync(
-            new EtcdHostOptions { Listen = anyPort, Tls = new EtcdTls(identity.Certificate, identity.Authority, _ => true) }, new LocalStore(), null, CancellationToken.None);
+            new EtcdHostOptions { Listen = anyPort, Tls = new EtcdTls(identity.Certificate, trust, _ => true) },
+            new LocalStore(), null, CancellationToken.None);
         await using var members = await HostGroup.StartAsync(
-            1, options => options with { Tls = new PeerTls(identity.Certificate, [identity.Authority]) });
+            1, options => options with { Tls = new PeerTls(identity.Certificate, trust) });
         int[] ports = [api.Addresses[0].Port, etcd.Url.Port, IPEndPoint.Parse(members.Options(0).PeerListen!).Port];
         var (old, oldAdmin) = (identity.Certificate.Current, identity.Admin);
         foreach (var port in ports) Assert.Equal(old.Thumbprint, (await PresentedAsync(port, identity)).Thumbprint);

@@ -37,8 +37,8 @@ public sealed class JoiningTests : IAsyncLifetime
             {
                 Listen = [new IPEndPoint(IPAddress.Loopback, 0)],
                 ServerCertificate = _identity.Certificate,
-                ClientAuthority = _identity.Authority,
-                AuthorityPem = _identity.AuthorityPem,
+                ClientTrust = _identity.Trust,
+                AuthorityPem = () => _identity.AuthorityPem,
                 Nodes = _identity.Nodes,
             },
             new LocalStore(),

@@ -57,7 +57,7 @@ public sealed class UntrustedCertificateTests : IDisposable
         {
             Listen = [AnyPort],
             ServerCertificate = identity.Certificate,
-            ClientAuthority = identity.Authority,
+            ClientTrust = identity.Trust,
         };
         await using var api = await ApiServerHost.StartAsync(options, new LocalStore(), CancellationToken.None);
         await AssertRejectedAsync(api.Addresses[0].Port);
@@ -68,7 +68,7 @@ public sealed class UntrustedCertificateTests : IDisposable
     {
         var identity = Identity();
         var options =
-            new EtcdHostOptions { Listen = AnyPort, Tls = new(identity.Certificate, identity.Authority, _ => true) };
+            new EtcdHostOptions { Listen = AnyPort, Tls = new(identity.Certificate, identity.Trust, _ => true) };
         await using var etcd = await EtcdHost.StartAsync(options, new LocalStore(), null, CancellationToken.None);
         await AssertRejectedAsync(etcd.Url.Port);
     }
@@ -78,7 +78,7 @@ public sealed class UntrustedCertificateTests : IDisposable
     {
         var identity = Identity();
         await using var members = await HostGroup.StartAsync(
-            1, options => options with { Tls = new(identity.Certificate, [identity.Authority]) });
+            1, options => options with { Tls = new(identity.Certificate, identity.Trust) });
         await AssertRejectedAsync(IPEndPoint.Parse(members.Options(0).PeerListen!).Port);
     }
 

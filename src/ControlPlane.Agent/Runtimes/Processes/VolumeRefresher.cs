@@ -2,6 +2,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
@@ -23,6 +24,7 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
 
     // When each default token volume next changes. Nearly every pod has one, so it is not compared until then.
     private Dictionary<string, DateTimeOffset> _refreshAt = [];
+    private ClusterTrust? _trust;
 
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -47,6 +49,8 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         // Capture the versions before the first request, since a concurrent container start can write newer content.
         var (now, schedule) = (time.GetUtcNow(), _refreshAt);
         _refreshAt = [];
+        var trust = reader.Tokens?.Trust;
+        if (!ReferenceEquals(trust, _trust)) (_trust, schedule) = (trust, []);
         var mounted = (
             from actor in pods()
             where actor.State is { IsOver: false }

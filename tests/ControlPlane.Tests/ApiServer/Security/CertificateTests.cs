@@ -16,7 +16,7 @@ public sealed class CertificateTests
         var options = ServerFixture.Options() with
         {
             ServerCertificate = new(authority.Issue("CN=server", isServer: true)),
-            ClientAuthority = authority.Certificate,
+            ClientTrust = new(authority.Certificate),
         };
         await using var host = await ApiServerHost.StartAsync(options, new LocalStore(), CancellationToken.None);
         await host.Ready.WaitAsync(ServerFixture.Deadline);

@@ -170,9 +170,10 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
     {
         var (store, time) = (new LocalStore(), new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56)));
         var (old, current) = (RandomNumberGenerator.GetBytes(32), Enumerable.Repeat((byte)0xff, 32).ToArray());
-        var before = new TokenIssuer([old], time);
+        byte[][] onlyOld = [old], both = [current, old];
+        var before = new TokenIssuer(() => onlyOld, time);
         await using var host = await ApiServerHost.StartAsync(
-            ServerFixture.Options() with { TokenKeys = [current, old], Time = time }, store, CancellationToken.None);
+            ServerFixture.Options() with { TokenKeys = () => both, Time = time }, store, CancellationToken.None);
         await host.Ready.WaitAsync(ServerFixture.Deadline);
         using var client = server.Client(ServerFixture.AdminToken);
         client.BaseAddress = host.Addresses[0];

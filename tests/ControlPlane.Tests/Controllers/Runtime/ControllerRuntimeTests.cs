@@ -89,7 +89,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     [Fact]
     public async Task A_namespace_gets_its_defaults_and_is_emptied_before_removal()
     {
-        Start(new() { CaCertificate = "PEM" });
+        Start(new() { CaCertificate = () => "PEM" });
         _api.Create(Namespace.Resource, Parse("""{"metadata":{"name":"team"},"spec":{"finalizers":["kubernetes"]},"status":{"phase":"Active"}}"""));
         await _api.Until(() => _api.Find<ServiceAccount>("team", "default"), "the default account");
         await _api.Until(() => _api.Find<ConfigMap>("team", "kube-root-ca.crt") is { } map && map.Data!["ca.crt"] == "PEM" ? map : null, "the CA");

@@ -116,7 +116,7 @@ public sealed class PortTests
         var options = new EtcdHostOptions
         {
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
-            Tls = new EtcdTls(new(server), welcome, _ => mayConnect),
+            Tls = new EtcdTls(new(server), new(welcome), _ => mayConnect),
         };
         await using var host = await EtcdHost.StartAsync(options, new LocalStore(), null, CancellationToken.None);
         Assert.Equal("https", host.Url.Scheme);

@@ -14,7 +14,7 @@ public sealed class PeerTlsTests
     public async Task Members_of_one_authority_form_a_group()
     {
         using var authority = Authority();
-        var tls = new PeerTls(new(Issue(authority, ServerAuthentication, ClientAuthentication)), [authority]);
+        var tls = new PeerTls(new(Issue(authority, ServerAuthentication, ClientAuthentication)), new(authority));
         await using var group = await HostGroup.StartAsync(3, options => options with { Tls = tls });
         var follower = (await group.LeaderAsync() + 1) % 3;
         await group.PutCommittedAsync(follower, "a", "1");
@@ -27,9 +27,9 @@ public sealed class PeerTlsTests
         using var stranger = Authority();
         PeerTls[] proofs =
         [
-            new(new(Issue(authority, ServerAuthentication, ClientAuthentication)), [authority]),
-            new(new(Issue(stranger, ServerAuthentication, ClientAuthentication)), [authority]),
-            new(new(Issue(authority, ClientAuthentication)), [authority]),
+            new(new(Issue(authority, ServerAuthentication, ClientAuthentication)), new(authority)),
+            new(new(Issue(stranger, ServerAuthentication, ClientAuthentication)), new(authority)),
+            new(new(Issue(authority, ClientAuthentication)), new(authority)),
         ];
         await using var group = await HostGroup.StartAsync(3, options => options with
         {

@@ -1,0 +1,50 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Oidc;
+
+/// <summary>Maps the claims of an authentic ID token to a user. Pure.</summary>
+internal static class OidcClaims
+{
+    // Such names have built-in permissions, which no role binding could take away (ADR 113).
+    private const string Reserved = "system:";
+
+    /// <exception cref="ApiException">401, naming the claim.</exception>
+    public static Caller CallerOf(JsonNode? claims, OidcOptions options)
+    {
+        foreach (var (claim, value) in options.RequiredClaims)
+        {
+            if (claims.TextOrNull(claim) != value) throw Rejection($"claim \"{claim}\" must be \"{value}\"");
+        }
+
+        if (claims.Text(options.UsernameClaim) is not { Length: > 0 } name)
+        {
+            throw Rejection($"claim \"{options.UsernameClaim}\" is missing; request a scope that includes it");
+        }
+
+        var isEmail = options.UsernameClaim == "email";
+        if (isEmail && claims!.AsObject().ContainsKey("email_verified") && claims.Flag("email_verified") != true)
+        {
+            throw Rejection("e-mail address is not verified; verify it at the provider");
+        }
+
+        name = options.UsernamePrefix switch
+        {
+            null or "" => isEmail ? name : $"{options.Issuer}#{name}",
+            "-" => name,
+            var prefix => prefix + name,
+        };
+        if (!IsAllowed(name)) throw Rejection($"user name must be printable and must not start with {Reserved}");
+        var groups = options.GroupsClaim is not { } groupsClaim ? []
+            : claims.TextOrNull(groupsClaim) is { } only ? [only] : claims.Texts(groupsClaim);
+        return new(
+            name, [.. groups.Select(group => options.GroupsPrefix + group).Where(IsAllowed), Caller.Authenticated]);
+    }
+
+    public static ApiException Rejection(string problem) => ApiErrors.Unauthorized($"the ID token's {problem}");
+
+    private static bool IsAllowed(string name) =>
+        !name.StartsWith(Reserved, StringComparison.Ordinal) && !name.Any(char.IsControl);
+}

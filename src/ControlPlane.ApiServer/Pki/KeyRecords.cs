@@ -1,0 +1,70 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Replica;
+using ControlPlane.Store;
+using ControlPlane.Store.Commands;
+
+namespace ControlPlane.ApiServer.Pki;
+
+/// <summary>
+/// One table of JSON records with which servers coordinate keys (docs/internals/formats/encryption.md). They are next
+/// to the API objects, but the API serves no such resource, so no role can reach them.
+/// </summary>
+public sealed class KeyRecords(IReplicatedStore store, string table)
+{
+    public const string Servers = "servers", Deliveries = "deliveries", Agents = "agents", Revoked = "revoked";
+
+    private readonly byte[] _prefix = Encoding.UTF8.GetBytes($"/registry/controlplane.dev/_keys/{table}/");
+
+    /// <summary>The store's revision. No record changes while it stays the same.</summary>
+    public long Revision => store.Latest.Revision.Value;
+
+    public List<string> Names => [.. store.Latest.Range(_prefix, ObjectKeys.EndOf(_prefix))
+        .Select(record => Encoding.UTF8.GetString(record.Key.Span[_prefix.Length..]))];
+
+    /// <summary>Returns the nodes whose agents are expected in the table <see cref="Agents"/>.</summary>
+    public static IEnumerable<string> NodesIn(IReplicatedStore store)
+    {
+        var prefix = ObjectKeys.Prefix(Node.Resource, null);
+        return store.Latest.Range(prefix, ObjectKeys.EndOf(prefix))
+            .Select(record => ObjectKeys.NameOf(Node.Resource, record.Key.Span).Name);
+    }
+
+    /// <summary>Completes when all tables include every write that was acknowledged before the call.</summary>
+    public async Task CatchUpAsync(CancellationToken cancellationToken) => await store.ReadAsync(cancellationToken);
+
+    /// <summary>Returns null if the record is missing, or if a client of the etcd port has damaged it.</summary>
+    public JsonNode? Find(string name)
+    {
+        try
+        {
+            return store.Latest.Get(KeyOf(name)) is { } record ? JsonNode.Parse(record.Value.Span) : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Writes a record unless it already has the value.</summary>
+    /// <exception cref="StoreUnavailableException">The write failed, or its outcome is unknown.</exception>
+    public async Task PutAsync(string name, JsonObject value, CancellationToken cancellationToken)
+    {
+        var (key, bytes) = (KeyOf(name), Encoding.UTF8.GetBytes(value.ToJsonString()));
+        if (store.Latest.Get(key) is { } present && present.Value.Span.SequenceEqual(bytes)) return;
+        var put = new Transaction([], [new Operation.Put(key, bytes, LeaseId.None)], []);
+        var problem = await store.ProposeAsync(put, cancellationToken) switch
+        {
+            ProposalOutcome.Committed { Result: RejectedResult rejected } => rejected.Reason,
+            ProposalOutcome.Committed => null,
+            ProposalOutcome.Rejected rejected => rejected.Reason,
+            _ => "no quorum confirmed the write; repeat the command",
+        };
+        if (problem is not null) throw new StoreUnavailableException(problem);
+    }
+
+    private byte[] KeyOf(string name) => [.. _prefix, .. Encoding.UTF8.GetBytes(name)];
+}
