@@ -11,15 +11,6 @@ namespace ControlPlane.Agent.Images.Registries;
 /// </summary>
 internal sealed class ClusterRegistryHandler(ApiConnection cluster) : DelegatingHandler(RegistryClient.CreateHandler())
 {
-    private readonly HttpMessageInvoker _servers = new(new SocketsHttpHandler
-    {
-        AllowAutoRedirect = false,
-        UseCookies = false,
-        UseProxy = !cluster.Config.Servers.All(server => server.IsLoopback),
-        ConnectTimeout = TimeSpan.FromSeconds(15),
-        SslOptions = ClientTls.Of(cluster.Config),
-    });
-
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
@@ -46,21 +37,24 @@ internal sealed class ClusterRegistryHandler(ApiConnection cluster) : Delegating
         }
     }
 
-    protected override void Dispose(bool disposing)
-    {
-        if (disposing) _servers.Dispose();
-        base.Dispose(disposing);
-    }
-
     private async Task<HttpResponseMessage> SendToServerAsync(
         HttpRequestMessage request, Uri url, CancellationToken cancellationToken)
     {
+        // Not shared, so that each request uses the current CAs and client certificate. The response outlives it.
+        using var servers = new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseCookies = false,
+            UseProxy = !cluster.Config.Servers.All(server => server.IsLoopback),
+            ConnectTimeout = TimeSpan.FromSeconds(15),
+            SslOptions = ClientTls.Of(cluster.Config),
+        });
         request.RequestUri = new(cluster.CurrentServer.AbsoluteUri.TrimEnd('/') + url.PathAndQuery);
         request.Headers.Authorization =
             cluster.Config.BearerToken?.Invoke() is { Length: > 0 } token ? new("Bearer", token) : null;
         try
         {
-            return await _servers.SendAsync(request, cancellationToken);
+            return await servers.SendAsync(request, cancellationToken);
         }
         finally
         {
