@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Api.Kinds.ImageTags;
 
 namespace ControlPlane.Agent.Images;
 
@@ -12,6 +13,7 @@ namespace ControlPlane.Agent.Images;
 /// <code>
 /// &lt;data&gt;/images/names/&lt;sha256 of the name&gt;.json   one name of an image (StoredImage)
 /// &lt;data&gt;/images/layers/&lt;16 hex digits&gt;/           an unpacked layer, named by its ChainID
+/// &lt;data&gt;/images/layers/n&lt;16 hex digits&gt;/          the same, for one namespace of the cluster's registry
 /// &lt;data&gt;/images/incoming/                         downloads and layers being unpacked
 /// &lt;data&gt;/pods/&lt;uid&gt;/layers                        the layers that a pod uses, one per line
 /// </code>
@@ -66,9 +68,9 @@ internal sealed class ImageStore(string data, TimeProvider time)
         ?? (name.Digest is null ? null : All().FirstOrDefault(image => image.Id == $"{name with { Tag = null }}"));
 
     /// <summary>Returns the indexes of the image's layers that need to be downloaded.</summary>
-    public IReadOnlyList<int> MissingLayers(ImageConfig config)
+    public IReadOnlyList<int> MissingLayers(ImageReference name, ImageConfig config)
     {
-        var slots = DirectoriesOf([.. config.Layers]).Select(_staged.Acquire).ToList();
+        var slots = DirectoriesOf(name, [.. config.Layers]).Select(_staged.Acquire).ToList();
         var missing = Enumerable.Range(0, slots.Count).Where(index => IsMissing(slots[index])).ToList();
         foreach (var slot in slots) _staged.Release(slot, retain: true);
         return missing;
@@ -105,7 +107,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         bool isLoaded = false)
     {
         var contents = config.Layers.ToImmutableArray();
-        var directories = DirectoriesOf(contents);
+        var directories = DirectoriesOf(name, contents);
         Directory.CreateDirectory(Layers);
         Directory.CreateDirectory(Names);
         Directory.CreateDirectory(Incoming);
@@ -209,14 +211,19 @@ internal sealed class ImageStore(string data, TimeProvider time)
     }
 
     /// <summary>Returns the layers' directory names, from the lowest to the highest.</summary>
-    internal static ImmutableArray<string> DirectoriesOf(ImmutableArray<ContentDigest> layers)
+    private static ImmutableArray<string> DirectoriesOf(ImageReference name, ImmutableArray<ContentDigest> layers)
     {
         var directories = ImmutableArray.CreateBuilder<string>(layers.Length);
+
+        // A stored layer is not downloaded, so any image could claim it by its digest. Each namespace of the cluster's
+        // registry therefore has its own chain, under names that no other image can produce.
+        var isPrivate = name.Registry == ImageTag.RegistryHost;
         ContentDigest? below = null;
+        if (isPrivate) below = ContentDigest.Of(Encoding.UTF8.GetBytes($"namespace {name.Repository.Split('/')[0]}"));
         foreach (var layer in layers)
         {
             below = ContentDigest.Chain(below, layer);
-            directories.Add(below.Value.Hex[..DirectoryNameLength]);
+            directories.Add((isPrivate ? "n" : "") + below.Value.Hex[..DirectoryNameLength]);
         }
 
         return directories.MoveToImmutable();

@@ -192,10 +192,13 @@ internal sealed partial class DeployCommand(Terminal terminal)
             if ((parsed.GetValue(option) ?? stored.TextOrNull(key)) is { } value) flags[key] = value;
         }
 
-        // Anyone who can edit the Deployment controls this value, so it must not select a local file.
-        if (parsed.GetValue(_from) is null && stored.TextOrNull(AnnotationOf(_from)) is { } last && IsArchive(last))
+        // Anyone who can edit the Deployment controls this value, so it must not select a local file or the image
+        // of another namespace.
+        if (parsed.GetValue(_from) is null && stored.TextOrNull(AnnotationOf(_from)) is { } last
+            && (IsArchive(last) || (last.Split('/') is [ImageTag.RegistryHost, var owner, ..]
+                && owner != previous[0].Key.Namespace)))
         {
-            throw new UsageException($"the last deploy used the file {PrintableText.Of(last)}: specify --from again");
+            throw new UsageException($"the last deploy used {PrintableText.Of(last)}: specify --from again");
         }
 
         return flags;

@@ -88,6 +88,10 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         var objects = await RunAsync("deploy", "shop", "--from", "base.tar", "--name", "copy", "--dry-run");
         await kubectl.OkWithInputAsync(objects.Output, "create", "--dry-run=server", "--validate=strict", "-f", "-");
         Assert.DoesNotContain("copy", await kubectl.OkAsync("get", "imagetags,deployments,services,ingresses"));
+
+        await kubectl.OkAsync("annotate", "--overwrite", "deployment/shop-web",
+            "controlplane.dev/deploy-from=controlplane.internal/other/private");
+        Assert.Contains("other/private: specify --from again", (await RunAsync("deploy", "shop")).Error);
     }
 
     private async Task<Kubectl> StartAsync(params string[] machines)

@@ -93,7 +93,7 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
             throw new InvalidDataException($"{name} is corrupt: manifest and config layers differ");
         }
 
-        progress.Expect(store.MissingLayers(config).Sum(index => manifest.Layers[index].Size));
+        progress.Expect(store.MissingLayers(name, config).Sum(index => manifest.Layers[index].Size));
         return await store.AddAsync(name, digest, config, manifest.Layers.Sum(layer => layer.Size),
             (index, stop) => DownloadAsync(repository, manifest.Layers[index], stop), cancellationToken);
     }

@@ -7,7 +7,6 @@ namespace ControlPlane.Agent.Images.Registries;
 /// <param name="http">See <see cref="CreateHandler"/>.</param>
 internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses addresses, TimeProvider time)
 {
-    private readonly RegistryTransport _transport = new(http, time);
     private readonly ConcurrentDictionary<(Uri Repository, RegistryLogin? Login), RegistryToken> _tokens = new();
 
     /// <summary>The file that logins come from, for error messages. Null stands for a pod's pull secrets.</summary>
@@ -32,7 +31,7 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
         }
 
         return [.. addresses.Of(image.Registry).Select(endpoint => new RepositoryClient(
-            _transport, NewSession(endpoint, image, login, "pull"), image, progress, time))];
+            new(http, image, time), NewSession(endpoint, image, login, "pull"), image, progress, time))];
     }
 
     /// <summary>Returns a session with the registry itself, never with a mirror.</summary>
@@ -44,5 +43,9 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
 
     private RepositorySession NewSession(
         RegistryEndpoint endpoint, ImageReference image, RegistryLogin? login, string actions) =>
-        new(_transport, endpoint, image, login, _tokens, time) { Actions = actions, LoginFile = LoginFile };
+        new(new(http, image, time), endpoint, image, login, _tokens, time)
+        {
+            Actions = actions,
+            LoginFile = LoginFile,
+        };
 }

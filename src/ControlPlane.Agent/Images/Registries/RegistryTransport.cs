@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Authentication;
+using ControlPlane.Api.Kinds.ImageTags;
 
 namespace ControlPlane.Agent.Images.Registries;
 
@@ -9,7 +10,8 @@ namespace ControlPlane.Agent.Images.Registries;
 /// network failures to <see cref="RegistryException"/>.
 /// </summary>
 /// <param name="http">Must not follow redirects itself, since .NET drops credentials even on the same host.</param>
-internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider time)
+/// <param name="image">The image that all requests are for.</param>
+internal sealed class RegistryTransport(HttpMessageInvoker http, ImageReference image, TimeProvider time)
 {
     /// <summary>A request is aborted if no data arrives for this long. There is no overall timeout.</summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
@@ -38,6 +40,7 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
                 throw new RegistryException($"{OriginOf(url)} refers to a {target.Scheme} URL, which is not HTTP");
             }
 
+            RequireOwnRepository(target);
             using var request = new HttpRequestMessage(method, target);
             request.Headers.UserAgent.Add(UserAgent);
             if (OriginOf(target) == OriginOf(url)) request.Headers.Authorization = authorization;
@@ -99,6 +102,17 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
     public static string OriginOf(Uri url) => $"{url.Scheme}://{url.Authority}";
 
     public static bool IsTransient(HttpStatusCode status) => (int)status is 408 or 429 or (>= 500 and not 501);
+
+    // Requests to the cluster carry the node's or the user's credentials. A redirect, a token realm, a layer's URL or
+    // another spelling of the host must not use those for another namespace's images, or for the API.
+    private void RequireOwnRepository(Uri url)
+    {
+        var isOwn = image.Registry == ImageTag.RegistryHost
+            && url.AbsolutePath.StartsWith($"/v2/{image.Repository}/", StringComparison.Ordinal);
+        if (isOwn || url.Host != ImageTag.RegistryHost) return;
+        throw new RegistryException($"{image} refers to the cluster's registry, whose images must be named exactly "
+            + $"{ImageTag.RegistryHost}/NAMESPACE/NAME");
+    }
 
     private async Task<T> GuardAsync<T>(
         Uri url, Func<CancellationToken, Task<T>> wait, CancellationToken cancellationToken, UploadContent? body = null)

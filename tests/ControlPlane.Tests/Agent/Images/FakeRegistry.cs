@@ -23,6 +23,9 @@ internal sealed class FakeRegistry : HttpMessageHandler
     /// <summary>The number of bytes after which each response is cut off.</summary>
     public int? BreaksAfter { get; set; }
 
+    /// <summary>The URLs that paths redirect to.</summary>
+    public Dictionary<string, Uri> Redirects { get; } = [];
+
     /// <summary>Makes an image available.</summary>
     /// <param name="name">Repository and tag: <c>team/web:1</c>.</param>
     public void Add(string name, TestImage image)
@@ -77,6 +80,7 @@ internal sealed class FakeRegistry : HttpMessageHandler
 
     private HttpResponseMessage Respond(HttpRequestMessage request, string path)
     {
+        if (Redirects.TryGetValue(path, out var url)) return new(HttpStatusCode.Found) { Headers = { Location = url } };
         if (path == "/token")
         {
             var login = Convert.ToBase64String("user:secret"u8);

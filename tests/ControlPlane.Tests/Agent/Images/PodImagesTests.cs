@@ -80,6 +80,34 @@ public sealed class PodImagesTests : IAsyncDisposable
         Assert.Contains("is not in the pod's namespace", rejection.Message);
     }
 
+    [Theory]
+    [InlineData("controlplane.internal:443/shop/web:1")]
+    [InlineData("ControlPlane.Internal/shop/web:1")]
+    [InlineData("registry.example/blog/moved:1")]
+    [InlineData("controlplane.internal/blog/moved:1")]
+    public async Task No_spelling_or_redirect_reaches_the_repository_of_another_namespace(string image)
+    {
+        _registry.Add("shop/web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", ""))]));
+        _registry.Redirects["/v2/blog/moved/manifests/1"] =
+            new("https://controlplane.internal/v2/shop/web/manifests/1");
+        Assert.Contains("must be named exactly", (await RejectionAsync(PodIn("blog", image))).Message);
+        Assert.DoesNotContain(_registry.Requests, request => request.Contains("/shop/"));
+    }
+
+    [Theory]
+    [InlineData("controlplane.internal/blog/web:1")]
+    [InlineData("registry.example/blog/web:1")]
+    public async Task A_digest_gives_no_access_to_the_cached_layer_of_another_namespace(string name)
+    {
+        var image = TestImage.Of([], [TestImage.Layer(TestImage.Text("a", "private"))]);
+        _registry.Add("shop/web:1", image);
+        _registry.Add("blog/web/manifests/1", image.Manifest);
+        _registry.Add($"blog/web/blobs/{ContentDigest.Of(image.Config)}", image.Config);
+        await _images.FindAsync(PodIn("shop", "controlplane.internal/shop/web:1"), 0);
+        Assert.Equal("ErrImagePull", (await RejectionAsync(PodIn("blog", name))).Reason);
+        Assert.Contains($"/v2/blog/web/blobs/{ContentDigest.Of(image.Layers.First())}", _registry.Requests);
+    }
+
     [Fact]
     public async Task An_invalid_image_name_is_reported() =>
         Assert.Equal("InvalidImageName", (await RejectionAsync(Pod("Always", "Not A Name"))).Reason);
@@ -89,6 +117,9 @@ public sealed class PodImagesTests : IAsyncDisposable
         Metadata = new() { Name = "a", Uid = "u1" },
         Spec = new() { Containers = [new() { Name = "main", Image = image, ImagePullPolicy = policy }] },
     };
+
+    private static Pod PodIn(string @namespace, string image) =>
+        Pod("IfNotPresent", image) with { Metadata = new() { Name = "a", Uid = @namespace, Namespace = @namespace } };
 
     private Task<ImageMissingException> RejectionAsync(Pod pod) =>
         Assert.ThrowsAsync<ImageMissingException>(() => _images.FindAsync(pod, 0));

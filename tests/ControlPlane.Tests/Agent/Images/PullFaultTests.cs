@@ -97,13 +97,15 @@ public sealed class PullFaultTests
         registry.Intercept = async (context, content) =>
         {
             if (!content.SequenceEqual(Image.Layers[0])) return false;
-            await TestAgent.UntilAsync(() => rig.Store.MissingLayers(config).Count <= 1, () => "the other layers");
+            await TestAgent.UntilAsync(
+                () => rig.Store.MissingLayers(ImageReference.Parse("web"), config).Count <= 1,
+                () => "the other layers");
             context.Response.StatusCode = 503;
             return true;
         };
         var pod = PullRig.PodOf($"{registry.Authority}/web:1");
         Assert.Null(await rig.PullAsync(pod));
-        Assert.Equal([0], rig.Store.MissingLayers(config));
+        Assert.Equal([0], rig.Store.MissingLayers(ImageReference.Parse("web"), config));
 
         registry.Intercept = (_, _) => Task.FromResult(false);
         registry.Requests.Clear();
