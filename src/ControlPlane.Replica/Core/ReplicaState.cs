@@ -57,6 +57,9 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
     /// <summary>Changes the state outside the log, to test divergence detection.</summary>
     internal void Corrupt(Command command) => store.Apply(command);
 
+    /// <summary>Deletes a key without a log entry, from the initial state of a new cluster.</summary>
+    public void DeleteOffline(byte[] key) => store.Apply(new Transaction([], [new Operation.Delete(key, null)], []));
+
     /// <summary>
     /// Skips to a later revision and compacts all history before it, so that readers at earlier revisions must relist.
     /// </summary>

@@ -39,6 +39,7 @@ public sealed class RestorePlan
     /// <param name="token">
     /// Distinguishes clusters that are restored from the same file with the same member names. May be empty.
     /// </param>
+    /// <param name="omittedKey">A key to delete. It changes the cluster ID, because members must agree on it.</param>
     /// <exception cref="ArgumentException">
     /// <paramref name="name"/> is not in <paramref name="initialCluster"/>.
     /// </exception>
@@ -46,7 +47,8 @@ public sealed class RestorePlan
     /// <exception cref="InvalidDataException">
     /// The file is incomplete or corrupt, or was written by a newer version.
     /// </exception>
-    public static RestorePlan Of(string file, string name, IReadOnlyList<PeerAddress> initialCluster, string token)
+    public static RestorePlan Of(
+        string file, string name, IReadOnlyList<PeerAddress> initialCluster, string token, byte[]? omittedKey = null)
     {
         if (initialCluster.All(member => member.Name != name))
         {
@@ -67,11 +69,13 @@ public sealed class RestorePlan
         var clusterId = ClusterIdentity.HashOf(string.Create(
             CultureInfo.InvariantCulture,
             $"controlplane restored cluster\n{source.ClusterId}\n" +
-            $"{source.Term}/{source.Index}\n{source.StateHash}\n{token}\n{names}"));
+            $"{source.Term}/{source.Index}\n{source.StateHash}\n{token}\n{names}"
+                + $"{Convert.ToHexString(omittedKey ?? [])}"));
         var voters = initialCluster.Select(member => new Raft.Membership.Member(
             ClusterIdentity.IdOf(clusterId, member.Name), member.Name, member.Address));
         var configuration = Configuration.Of(voters) with { VersionFloor = source.VersionFloor };
         var (_, point, state, _) = SnapshotFile.Read(file);
+        if (omittedKey is not null) state.DeleteOffline(omittedKey);
         var mark = new SnapshotMetadata(new LogIndex(point.Index), new Term(point.Term), configuration);
         return new RestorePlan(
             source, DataDirectoryWriter.ImageOf(state, mark, clusterId),

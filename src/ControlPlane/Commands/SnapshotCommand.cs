@@ -1,8 +1,9 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.ApiServer.Storage;
 using ControlPlane.Cli;
-using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
 
 namespace ControlPlane.Commands;
@@ -81,31 +82,6 @@ internal static class SnapshotCommand
     private static CommandWithExamples Restore(Terminal terminal)
     {
         var file = new Argument<string>("FILE") { Description = "File from `snapshot save`" };
-        var data = new Option<string>("--data")
-        {
-            Description = "Data directory of the new server; its store must be empty",
-            HelpName = "DIR",
-            Required = true,
-        };
-        var name = new Option<string>("--name")
-        {
-            Description = "Name of the new server in --initial-cluster",
-            HelpName = "NAME",
-            Required = true,
-        };
-        var cluster = new Option<string>("--initial-cluster")
-        {
-            Description = "All servers of the new cluster; must be identical on each",
-            HelpName = "NAME=HOST:PORT,…",
-            Required = true,
-        };
-        var token = new Option<string>("--cluster-token")
-        {
-            Description = "Any string; distinguishes clusters restored from the same file with the same names",
-            HelpName = "TEXT",
-            DefaultValueFactory = _ => "",
-        };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Validate without writing anything" };
         var restore = new CommandWithExamples(
             "restore", "Initialize a server of a new cluster from a snapshot, on any host. "
             + "Run it once per server, with the same file.", """
@@ -114,46 +90,40 @@ internal static class SnapshotCommand
               --initial-cluster s1=10.0.0.1:7000,s2=10.0.0.2:7000,s3=10.0.0.3:7000
             """)
         {
-            file, data, name, cluster, token, dryRun,
+            file,
         };
-        restore.SetAction(parsed =>
-        {
-            var members = Members(parsed.GetValue(cluster)!);
-            if (members.All(member => member.Name != parsed.GetValue(name)))
-            {
-                throw new UsageException($"--initial-cluster does not name this server, \"{parsed.GetValue(name)}\"; "
-                    + $"it names {string.Join(", ", members.Select(member => member.Name))}");
-            }
-
-            var store = Path.Combine(parsed.GetValue(data)!, "store");
-            var plan = Read(parsed.GetValue(file)!,
-                path => RestorePlan.Of(path, parsed.GetValue(name)!, members, parsed.GetValue(token)!));
-            CheckEmpty(store);
-            Print(plan.Source, terminal);
-            terminal.Out.WriteLine();
-            terminal.Out.WriteLine(
-                $"becomes member {parsed.GetValue(name)}, id {plan.Member}, of the new cluster {plan.ClusterId}: "
-                + $"{string.Join(", ", members.Select(member => $"{member.Name}={member.Address}"))}");
-            terminal.Out.WriteLine(
-                $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
-            if (plan.Source.EncryptionKeyId is { } key)
-            {
-                terminal.Out.WriteLine($"needs key {key} in pki/encryption.keys or --encryption-key-file to start");
-            }
-
-            if (parsed.GetValue(dryRun))
-            {
-                terminal.Out.WriteLine($"dry run: nothing was written; {store} is empty");
-                return ExitCode.Success;
-            }
-
-            plan.Execute(store);
-            terminal.Out.WriteLine(
-                $"restored to {store}; start it with `controlplane server --name {parsed.GetValue(name)} --data "
-                + $"{parsed.GetValue(data)} …` once every listed server has been restored");
-            return ExitCode.Success;
-        });
+        var options = RestoreOptions.AddTo(restore);
+        restore.SetAction(parsed => Restore(parsed.GetValue(file)!, options.Read(parsed), terminal));
         return restore;
+    }
+
+    /// <param name="restoreFiles">Adds keys and blobs once the snapshot is verified, except in a dry run.</param>
+    public static void Restore(string file, RestoreTarget target, Terminal terminal, Action? restoreFiles = null)
+    {
+        // It lists the old servers, to which agents and pods would keep connecting. The new ones recreate it.
+        var servers = ObjectKeys.Of(Endpoints.Resource, "default", "kubernetes");
+        var plan = Read(file, path => RestorePlan.Of(path, target.Name, target.Members, target.Token, servers));
+        Print(plan.Source, terminal);
+        terminal.Out.WriteLine();
+        terminal.Out.WriteLine($"becomes member {target.Name}, id {plan.Member}, of the new cluster {plan.ClusterId}: "
+            + string.Join(", ", target.Members.Select(member => $"{member.Name}={member.Address}")));
+        terminal.Out.WriteLine(
+            $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
+        if (restoreFiles is null && plan.Source.EncryptionKeyId is { } key)
+        {
+            terminal.Out.WriteLine($"needs key {key} in pki/encryption.keys or --encryption-key-file to start");
+        }
+
+        if (target.IsDryRun)
+        {
+            terminal.Out.WriteLine($"dry run: nothing was written; {target.Store} is empty");
+            return;
+        }
+
+        restoreFiles?.Invoke();
+        plan.Execute(target.Store);
+        terminal.Out.WriteLine($"restored to {target.Store}; start it with `controlplane server --name {target.Name} "
+            + $"--data {target.Data} …` once every listed server has been restored");
     }
 
     private static T Read<T>(string path, Func<string, T> read)
@@ -169,30 +139,6 @@ internal static class SnapshotCommand
         catch (Exception missing) when (missing is IOException or UnauthorizedAccessException)
         {
             throw new CommandException($"cannot read {path}: {missing.Message}");
-        }
-    }
-
-    private static void CheckEmpty(string store)
-    {
-        try
-        {
-            RestorePlan.CheckEmpty(store);
-        }
-        catch (UnusableDataDirectoryException full)
-        {
-            throw new CommandException(full.Message);
-        }
-    }
-
-    private static IReadOnlyList<PeerAddress> Members(string text)
-    {
-        try
-        {
-            return PeerAddress.ParseList(text);
-        }
-        catch (FormatException wrong)
-        {
-            throw new UsageException($"--initial-cluster: {wrong.Message}");
         }
     }
 

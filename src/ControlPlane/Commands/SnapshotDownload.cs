@@ -18,7 +18,8 @@ internal static class SnapshotDownload
         var temporary = full + ".part";
         try
         {
-            await ProgressIndicator.ShowAsync(terminal, "saving", FetchAsync(cluster, temporary, cancellationToken));
+            await ProgressIndicator.ShowAsync(terminal, "saving", FetchAsync(cluster, temporary, cancellationToken),
+                bytes: () => (new FileInfo(temporary) is { Exists: true } part ? part.Length : 0, 0));
             return SnapshotFile.VerifyAndRename(temporary, full);
         }
         catch (InvalidDataException cut)
