@@ -2,6 +2,7 @@ using System.Net.Security;
 using ControlPlane.Etcd.Protocol;
 using ControlPlane.Replica;
 using Grpc.Core;
+using Grpc.Core.Interceptors;
 using Grpc.Net.Client;
 using LeaseService = ControlPlane.Etcd.Protocol.Lease;
 using WatchService = ControlPlane.Etcd.Protocol.Watch;
@@ -19,7 +20,7 @@ internal sealed class EtcdConnection : IDisposable
 
     private readonly GrpcChannel _channel;
 
-    public EtcdConnection(Uri endpoint, EtcdCredentials? credentials)
+    public EtcdConnection(Uri endpoint, EtcdCredentials? credentials, EtcdLogin? login = null)
     {
         Endpoint = endpoint;
         var handler = new SocketsHttpHandler
@@ -35,6 +36,8 @@ internal sealed class EtcdConnection : IDisposable
         {
             HttpHandler = handler,
             DisposeHttpClient = true,
+            // Like etcdctl, allow a password with http URLs.
+            UnsafeUseInsecureChannelCallCredentials = true,
             // A page of records or a batch of events can be large. etcd limits what it sends.
             MaxReceiveMessageSize = null,
             MaxSendMessageSize = null,
@@ -42,10 +45,12 @@ internal sealed class EtcdConnection : IDisposable
             InitialReconnectBackoff = TimeSpan.FromMilliseconds(50),
             MaxReconnectBackoff = TimeSpan.FromSeconds(1),
         });
-        Keys = new KV.KVClient(_channel);
-        Watches = new WatchService.WatchClient(_channel);
-        Leases = new LeaseService.LeaseClient(_channel);
-        Maintenance = new Maintenance.MaintenanceClient(_channel);
+        var calls = _channel.CreateCallInvoker();
+        if (login is not null) calls = calls.Intercept(new LoginInterceptor(new(_channel), login));
+        Keys = new KV.KVClient(calls);
+        Watches = new WatchService.WatchClient(calls);
+        Leases = new LeaseService.LeaseClient(calls);
+        Maintenance = new Maintenance.MaintenanceClient(calls);
     }
 
     public Uri Endpoint { get; }

@@ -10,10 +10,10 @@ internal sealed class EtcdEndpoints : IDisposable
     private readonly EtcdConnection[] _connections;
     private int _current;
 
-    public EtcdEndpoints(IReadOnlyList<Uri> endpoints, EtcdCredentials? credentials)
+    public EtcdEndpoints(IReadOnlyList<Uri> endpoints, EtcdCredentials? credentials, EtcdLogin? login)
     {
         if (endpoints.Count == 0) throw new ArgumentException("no etcd endpoint is specified", nameof(endpoints));
-        _connections = [.. endpoints.Select(endpoint => new EtcdConnection(endpoint, credentials))];
+        _connections = [.. endpoints.Select(endpoint => new EtcdConnection(endpoint, credentials, login))];
     }
 
     public EtcdConnection Current => _connections[Volatile.Read(ref _current)];

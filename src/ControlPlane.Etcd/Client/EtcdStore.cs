@@ -37,7 +37,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
     {
         var layout = new KeyLayout(options.Prefix);
         _options = options;
-        _endpoints = new EtcdEndpoints(options.Endpoints, options.Credentials);
+        _endpoints = new EtcdEndpoints(options.Endpoints, options.Credentials, options.Login);
         _mirror = new Mirror(layout);
         _feed = new MirrorFeed(_endpoints, layout, _mirror, options);
         _readIndex = new ReadIndex(

@@ -29,6 +29,9 @@ public sealed record EtcdStoreOptions
     /// <summary>The TLS credentials. Null for <c>http</c> URLs.</summary>
     public EtcdCredentials? Credentials { get; init; }
 
+    /// <summary>Null unless etcd requires a user and a password.</summary>
+    public EtcdLogin? Login { get; init; }
+
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <summary>

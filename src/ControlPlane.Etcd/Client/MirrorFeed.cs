@@ -79,7 +79,10 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
             {
                 endpoints.FailOver(connection);
                 var reason = failed is RpcException rpc ? rpc.Status.Detail : failed.Message;
-                if (error is null)
+                var isDenied = reason.Contains("authentication failed") || reason.Contains("user name is empty")
+                    || reason.Contains("permission denied");
+                if (isDenied) reason += "; check --etcd-user and --etcd-password-file, and the user's role";
+                if (error is null || (isDenied && reason != error))
                 {
                     options.Logger.LogWarning("cannot watch etcd at {Endpoint}: {Reason}", connection.Endpoint, reason);
                 }

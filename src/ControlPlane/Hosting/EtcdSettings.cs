@@ -1,4 +1,5 @@
 using ControlPlane.Cli;
+using ControlPlane.Etcd.Client;
 
 namespace ControlPlane.Hosting;
 
@@ -11,6 +12,30 @@ namespace ControlPlane.Hosting;
 internal sealed record EtcdSettings(
     IReadOnlyList<Uri> Servers, string? Prefix, string? CaFile, string? CertFile, string? KeyFile)
 {
+    public EtcdLogin? Login { get; init; }
+
+    /// <summary>Adds the user and the first line of the password file, if they are given.</summary>
+    /// <exception cref="UsageException">A flag is missing, or the file is unusable.</exception>
+    public static EtcdSettings? WithLogin(EtcdSettings? etcd, string? user, string? passwordFile)
+    {
+        if ((user ?? passwordFile) is null) return etcd;
+        if (etcd is null || string.IsNullOrEmpty(user) || string.IsNullOrEmpty(passwordFile))
+        {
+            throw new UsageException("--etcd-user and --etcd-password-file require each other and --etcd-servers");
+        }
+
+        try
+        {
+            return File.ReadLines(passwordFile).FirstOrDefault() is { Length: > 0 } password
+                ? etcd with { Login = new(user, password) }
+                : throw new UsageException($"--etcd-password-file: put the password on line 1 of {passwordFile}");
+        }
+        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"--etcd-password-file: {unreadable.Message} Specify a readable file.");
+        }
+    }
+
     /// <returns>Null if <paramref name="servers"/> is null.</returns>
     /// <exception cref="UsageException">A flag is invalid. The message names it.</exception>
     public static EtcdSettings? Of(string? servers, string? prefix, string? caFile, string? certFile, string? keyFile)
