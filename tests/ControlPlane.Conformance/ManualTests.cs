@@ -23,6 +23,9 @@ public sealed partial class ManualTests
     public Task The_shared_pool_prints_what_the_page_shows() => RunAsync("docs/guides/frameworks.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
+    public Task Imported_files_run_as_the_page_shows() => RunAsync("docs/guides/migrating.md", Kubectl.Newest);
+
+    [SlowFact(budgetSeconds: 180)]
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
@@ -61,6 +64,7 @@ public sealed partial class ManualTests
         File.CreateSymbolicLink(scratch["bin/kubectl"], kubectl.BinaryPath);
         File.CreateSymbolicLink(scratch["bin/controlplane"], BinaryProcess.BinaryPath);
         Directory.CreateSymbolicLink(scratch["manifests"], Path.Combine(Repository.Root, "manifests"));
+        Directory.CreateSymbolicLink(scratch["samples"], Path.Combine(Repository.Root, "samples"));
         var environment = new Dictionary<string, string>
         {
             ["PATH"] = $"{scratch["bin"]}:{Environment.GetEnvironmentVariable("PATH")}",
