@@ -13,7 +13,7 @@ namespace ControlPlane.Client.Yaml;
 internal static class JsonComposer
 {
     /// <exception cref="JsonException">The input is not valid JSON.</exception>
-    /// <exception cref="ManifestException">The JSON has a comment, or two different values for one key.</exception>
+    /// <exception cref="ManifestException">It has a comment, an invalid value, or two values for one key.</exception>
     public static List<(JsonNode Root, long Line)> Compose(byte[] utf8, string file)
     {
         var documents = new List<(JsonNode, long)>();
@@ -47,7 +47,7 @@ internal static class JsonComposer
                 {
                     var start = reader.TokenStartIndex;
                     if (reader.TokenType == JsonTokenType.Comment) throw Comment(utf8, start, file);
-                    var key = reader.GetString()!;
+                    var key = Text(ref reader, utf8, file);
                     reader.Read();
                     var value = Value(ref reader, utf8, file);
                     if (fields.TryAdd(key, value) || JsonNode.DeepEquals(fields[key], value)) continue;
@@ -64,12 +64,12 @@ internal static class JsonComposer
 
                 return items;
             case JsonTokenType.String:
-                return JsonValue.Create(reader.GetString());
+                return JsonValue.Create(Text(ref reader, utf8, file));
             case JsonTokenType.Number:
                 if (reader.TryGetInt64(out var whole)) return JsonValue.Create(whole);
-                return reader.TryGetUInt64(out var large)
-                    ? JsonValue.Create(large)
-                    : JsonValue.Create(reader.GetDouble());
+                if (reader.TryGetUInt64(out var large)) return JsonValue.Create(large);
+                return reader.TryGetDouble(out var real) && double.IsFinite(real) ? JsonValue.Create(real) : throw At(
+                    utf8, reader.TokenStartIndex, file, "the number is too large", "quote it if it is a string");
             case JsonTokenType.True:
                 return JsonValue.Create(true);
             case JsonTokenType.False:
@@ -78,6 +78,19 @@ internal static class JsonComposer
                 throw Comment(utf8, reader.TokenStartIndex, file);
             default:
                 return null;
+        }
+    }
+
+    private static string Text(ref Utf8JsonReader reader, byte[] utf8, string file)
+    {
+        try
+        {
+            return reader.GetString()!;
+        }
+        catch (InvalidOperationException)
+        {
+            throw At(utf8, reader.TokenStartIndex, file, @"a \u escape in this string is an unpaired surrogate",
+                "complete the pair, or write the character itself");
         }
     }
 

@@ -105,6 +105,13 @@ internal sealed class YamlComposer
                 _file, _last.Line, _last.Column, "not valid YAML near here",
                 "close every [ and { that was opened, and quote text that contains : [ ] { }", error);
         }
+        catch (ArgumentException error)
+        {
+            // The parsers pass tags and code points to constructors without checking them.
+            throw new ManifestException(
+                _file, _last.Line, _last.Column, "not valid YAML: a tag or an escape after this place is invalid",
+                @"quote text that starts with !, and check the \u escapes", error);
+        }
 
         _last = _parser.Current!.Start;
         return _parser.Current;
@@ -402,7 +409,7 @@ internal sealed class YamlComposer
                 }
             }
         }
-        catch (Exception error) when (error is YamlException or InvalidOperationException)
+        catch (Exception error) when (error is YamlException or InvalidOperationException or ArgumentException)
         {
             // A partial result is enough, because the caller stops at the parse error.
             return free;

@@ -61,6 +61,10 @@ public sealed class SavedFilesTests
     [InlineData("// c\n{\"a\": 1}", "f:1:1: JSON does not allow comments")]
     [InlineData("{\"a\": 1, // c\n\"b\": 2}", "f:1:10: JSON does not allow comments")]
     [InlineData("k: \"a\"#c\nj: 1\nj: 2\n", "f:3:1: key \"j\" is already set on line 2")]
+    [InlineData("""{"a": "\ud83d"}""", @"f:1:7: a \u escape in this string is an unpaired surrogate")]
+    [InlineData("""{"\ude00": 1}""", @"f:1:2: a \u escape in this string is an unpaired surrogate")]
+    [InlineData("""{"a": 1e999}""", "f:1:7: the number is too large")]
+    [InlineData("a: 1\nb: !!int[1]\n", "f:2:1: not valid YAML: a tag or an escape")]
     public void An_error_names_its_cause(string text, string expected) =>
         Assert.StartsWith(expected, Assert.Throws<ManifestException>(() => YamlDocuments.Read(text, "f")).Message);
 
