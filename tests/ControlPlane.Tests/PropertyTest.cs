@@ -10,7 +10,7 @@ internal static class PropertyTest
 {
     private const int DefaultCases = 100;
 
-    private static readonly uint Seed = uint.Parse(Environment.GetEnvironmentVariable("PROPERTY_SEED") ?? "1");
+    public static readonly uint Seed = uint.Parse(Environment.GetEnvironmentVariable("PROPERTY_SEED") ?? "1");
 
     public static void ForAll<T>(
         this Gen<T> gen, Action<T> assert, int cases = DefaultCases, Func<T, string>? print = null)

@@ -8,9 +8,9 @@ public sealed class SpdyTests
 {
     // The header blocks of the two streams that port-forward opens first, compressed in sequence with the SPDY/3
     // dictionary.
-    private const string First =
+    internal const string First =
         "78f9e3c6a7c202253a703a2b294a4dcc851625aca9a0808614cb45a024cc64610024398b209198094adc8c0600000000ffff";
-    private const string Second = "c2aa15540a2512d209000000ffff";
+    internal const string Second = "c2aa15540a2512d209000000ffff";
 
     [Fact]
     public void Headers_build_on_a_dictionary_and_on_those_before()
@@ -84,7 +84,7 @@ public sealed class SpdyTests
         string.Join(' ', headers.Select(header => $"{header.Key}={header.Value}"));
 
     /// <summary>A connection with fixed client input.</summary>
-    private sealed class Wire(byte[] sent) : MemoryStream(sent)
+    internal sealed class Wire(byte[] sent) : MemoryStream(sent)
     {
         public MemoryStream Written { get; } = new();
 
