@@ -59,6 +59,9 @@ internal sealed class Members : IAsyncDisposable
 
     public bool IsRunning(int member) => _processes[member] is { HasExited: false };
 
+    public IReadOnlyList<(int Member, int Process)> Running() => [.. _processes.Index()
+        .Where(one => one.Item is { HasExited: false }).Select(one => (one.Index, one.Item!.Id))];
+
     public bool IsPaused(int member) => _isPaused[member];
 
     /// <summary>
@@ -129,9 +132,6 @@ internal sealed class Members : IAsyncDisposable
     {
         foreach (var process in _processes) process?.KillHard();
     }
-
-    private IReadOnlyList<(int Member, int Process)> Running() =>
-        [.. Enumerable.Range(0, Count).Where(IsRunning).Select(member => (member, _processes[member]!.Id))];
 
     // The error message is more useful than the stack trace below it.
     private static string Reason(string output) =>

@@ -5,13 +5,13 @@ namespace ControlPlane.Nemesis.Targets;
 /// <summary>
 /// The ControlPlane server with its etcd endpoint enabled. Takes snapshots often, so that faults coincide with them.
 /// </summary>
-internal sealed class ControlPlaneTarget : ITarget
+internal class ControlPlaneTarget : ITarget
 {
-    private const string Seed = "seed";
+    public const string Seed = "seed";
 
     public string Name => "controlplane";
 
-    public bool SupportsFaultLibrary => true;
+    public virtual bool SupportsFaultLibrary => true;
 
     public bool ChangesMembers => true;
 
@@ -30,7 +30,7 @@ internal sealed class ControlPlaneTarget : ITarget
             layout.Scratch[Seed], layout.DirectoryOf(member));
     }
 
-    public (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
+    public virtual (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
         Layout layout, int member, IReadOnlyList<int>? joins) => (BinaryProcess.BinaryPath,
     [
         "server", "--name", Layout.NameOf(member), "--data", layout.DirectoryOf(member),

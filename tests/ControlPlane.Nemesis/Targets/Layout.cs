@@ -7,16 +7,17 @@ namespace ControlPlane.Nemesis.Targets;
 /// run.
 /// </summary>
 internal sealed record Layout(Scratch Scratch, int FirstCount, IReadOnlyList<int> ClientPorts,
-    IReadOnlyList<int> ProxyPorts, IReadOnlyList<int> PeerPorts, IReadOnlyList<int> OtherPorts)
+    IReadOnlyList<int> ProxyPorts, IReadOnlyList<int> PeerPorts, IReadOnlyList<int> OtherPorts,
+    IReadOnlyList<int> ApiProxyPorts)
 {
     public int Count => ClientPorts.Count;
 
     public static Layout Create(Scratch scratch, int firstCount, int spareCount)
     {
         var count = firstCount + spareCount;
-        var ports = Scratch.FreePorts(4 * count);
-        return new(scratch, firstCount,
-            ports[..count], ports[count..(2 * count)], ports[(2 * count)..(3 * count)], ports[(3 * count)..]);
+        var ports = Scratch.FreePorts(5 * count);
+        return new(scratch, firstCount, ports[..count], ports[count..(2 * count)],
+            ports[(2 * count)..(3 * count)], ports[(3 * count)..(4 * count)], ports[(4 * count)..]);
     }
 
     public static string NameOf(int member) => $"s{member}";

@@ -1,0 +1,74 @@
+using ControlPlane.Nemesis.Network;
+
+namespace ControlPlane.Nemesis.WholeCluster;
+
+/// <summary>Kills, pauses and partitions servers and agents. Each combination occurs before any repeats.</summary>
+/// <param name="api">The proxies in front of the servers' API ports.</param>
+internal sealed class ClusterFaults(Members hosts, MemberNetwork api, Group group, Random random)
+{
+    private enum Kind { Kill, Pause, Partition }
+
+    private enum Scope { Leader, Agent, LeaderAndAgent, Follower, AllServers, AllAgents }
+
+    public int Count { get; private set; }
+
+    public async Task InjectAsync(CancellationToken stop)
+    {
+        var all = Enum.GetValues<Kind>().SelectMany(_ => Enum.GetValues<Scope>(), ValueTuple.Create).ToArray();
+        for (; !stop.IsCancellationRequested; Count++)
+        {
+            if (Count % all.Length == 0) random.Shuffle(all);
+            var (kind, scope) = all[Count % all.Length];
+            var victims = await VictimsOfAsync(scope);
+            var seconds = random.Next(3) == 0 ? random.Next(15, 25) : random.Next(1, 8);
+            var names = victims.Select(host => ClusterTarget.NameOf(hosts.Layout, host));
+            group.Log($"{kind} {scope} ({string.Join(' ', names)}) for {seconds} s");
+            foreach (var host in victims)
+            {
+                if (kind == Kind.Kill) await hosts.KillAsync(host);
+                else if (kind == Kind.Pause) hosts.Pause(host);
+                // An agent stays on the side of the old leader, which can no longer commit.
+                else Partition(scope == Scope.LeaderAndAgent ? victims : [host]);
+            }
+
+            await Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(seconds), stop));
+            hosts.Network.Heal();
+            api.Heal();
+            victims.ForEach(kind == Kind.Kill ? host => hosts.Start(host) : hosts.Resume);
+            await Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(random.Next(3, 12)), stop));
+            RequireAllRunning();
+        }
+    }
+
+    /// <exception cref="GuaranteeViolationException">A process exited on its own.</exception>
+    public void RequireAllRunning()
+    {
+        for (var host = 0; host < hosts.Count; host++)
+        {
+            if (hosts.ExitOf(host) is not { } exit) continue;
+            throw new GuaranteeViolationException($"{ClusterTarget.NameOf(hosts.Layout, host)} stopped with {exit}");
+        }
+    }
+
+    private void Partition(List<int> side)
+    {
+        foreach (var network in new[] { hosts.Network, api })
+        {
+            new MemberPairs(network, [.. Enumerable.Range(0, hosts.Count)]).Across(side, link => link.Silence());
+        }
+    }
+
+    private async Task<List<int>> VictimsOfAsync(Scope scope)
+    {
+        var (leader, agent) = (await group.LeaderAsync() ?? 0, random.Next(hosts.FirstCount, hosts.Count));
+        return scope switch
+        {
+            Scope.Leader => [leader],
+            Scope.Agent => [agent],
+            Scope.LeaderAndAgent => [leader, agent],
+            Scope.Follower => [(leader + 1) % hosts.FirstCount],
+            Scope.AllServers => [.. Enumerable.Range(0, hosts.FirstCount)],
+            _ => [.. Enumerable.Range(0, hosts.Count).Skip(hosts.FirstCount)],
+        };
+    }
+}
