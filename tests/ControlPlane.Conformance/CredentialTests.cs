@@ -1,3 +1,6 @@
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
 using ControlPlane.Conformance.Etcd;
 using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Backends;
@@ -43,6 +46,17 @@ public sealed class CredentialTests : IDisposable
         Assert.Contains("was revoked", (await kubectl.RunAsync("get", "--raw", "/api")).Error);
         Assert.NotEqual(0, (await etcdctl.RunAsync([.. As("lost"), "--command-timeout=1s", "get", "k"])).ExitCode);
         Assert.DoesNotContain("after", lost.Output);
+
+        // A valid token does not let a revoked server certificate use the registry's route for servers.
+        await RunAsync("user", "add", "ann", "--role", "view", "-A", "-o", "ann");
+        using var copy = X509Certificate2.CreateFromPemFile(_scratch["s/pki/server.crt"], _scratch["s/pki/server.key"]);
+        await RunAsync("keys", "revoke", "--serial", copy.SerialNumber);
+        var ann = KubeConfig.Load(_scratch["ann"]).Resolve() with { ClientCertificate = () => copy };
+        using var peer = new HttpClient(new SocketsHttpHandler { UseProxy = false, SslOptions = ClientTls.Of(ann) });
+        var blob = new Uri(ann.Servers[0], $"/v2/_peer/{Guid.Empty}/sha256:{new string('0', 64)}");
+        Assert.Equal(401, (int)(await peer.GetAsync(blob, Token)).StatusCode);
+        peer.DefaultRequestHeaders.Authorization = new("Bearer", ann.BearerToken!());
+        Assert.Equal(403, (int)(await peer.GetAsync(blob, Token)).StatusCode);
 
         // The files in the data directory follow a rotation as well.
         await RunAsync("keys", "rotate", "ca", "encryption");

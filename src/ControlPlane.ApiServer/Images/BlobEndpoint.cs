@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Replica;
 using ControlPlane.Store.States;
 using Microsoft.AspNetCore.Http;
@@ -37,9 +38,11 @@ internal sealed class BlobEndpoint(
     /// <summary>Serves <see cref="BlobReplicator.PeerPath"/>.</summary>
     public async Task ServePeerAsync(HttpContext http, string namespaceUid, string digest)
     {
-        // As on the Raft port: the CA issues this key usage only to servers.
+        // As on the Raft port: the CA issues this key usage only to servers. The certificate must also be what
+        // authenticated the request, because next to a token it is not checked for revocation.
         var usages = http.Connection.ClientCertificate?.Extensions.OfType<X509EnhancedKeyUsageExtension>() ?? [];
-        if (!usages.Any(usage => usage.EnhancedKeyUsages[ServerAuthentication] is not null))
+        if (!http.Caller().Credential.StartsWith(Revocations.CertificatePrefix, StringComparison.Ordinal)
+            || !usages.Any(usage => usage.EnhancedKeyUsages[ServerAuthentication] is not null))
         {
             throw new DistributionException(403, "DENIED", "this path is only for the cluster's servers");
         }

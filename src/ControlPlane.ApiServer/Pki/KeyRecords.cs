@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Pki;
 
 /// <summary>
 /// One table of JSON records with which servers coordinate keys (docs/internals/formats/encryption.md). They are next
-/// to the API objects, but the API serves no such resource, so no role can reach them.
+/// to the API objects, under a name that no CRD can have, so no role can reach them.
 /// </summary>
 public sealed class KeyRecords(IReplicatedStore store, string table)
 {
