@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
@@ -73,6 +74,8 @@ public sealed class RotationDrillTests : IDisposable
         Assert.Equal(authority, await kubectl.OkAsync("get", "cm/kube-root-ca.crt", @"-ojsonpath={.data.ca\.crt}"));
         await kubectl.OkAsync($"--token={await SecretTokenAsync(kubectl)}", "get", "--raw", "/api");
         await kubectl.OkAsync("logs", "app");
+        BusyBoxImage.Build().Save(_scratch["base.tar"], "web:1");
+        await OkAsync("image", "push", "base.tar");
         Assert.Equal(plugin, await PluginProcessAsync(kubectl, "after"));
         await _done.CancelAsync();
         TestContext.Current.TestOutputHelper!.WriteLine($"{(await writes).Sum()} writes, {await reads} reads");
@@ -181,6 +184,53 @@ public sealed class RotationDrillTests : IDisposable
         await OkAsync("keys", "revoke", "--user", "kubernetes-admin");
         Assert.Contains("was revoked", (await kubectl.RunAsync(request)).Error);
         await kubectl.OkAsync([$"--kubeconfig={_scratch["s1/kubeconfig"]}", .. request]);
+    }
+
+    [SlowFact(budgetSeconds: 300)]
+    public async Task Ingress_serves_throughout_a_rotation_and_a_new_image_is_pulled_and_routed_after_it()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can run images");
+        var ingress = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
+        await using var dev = BinaryProcess.Start(_scratch.DirectoryPath, "dev", "--listen", "127.0.0.1:0",
+            "--dashboard-listen", "127.0.0.1:0", "--ingress-listen", ingress, "--ingress-tls-listen", "127.0.0.1:0");
+        await dev.WaitForLineAsync("Ready: ", Timeout);
+        _kubeconfig = _scratch[".controlplane/kubeconfig"];
+        BusyBoxImage.Build().Save(_scratch["base.tar"], "busybox");
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        try
+        {
+            await DeployAsync("before");
+            var rotation = RotateAsync();
+            while (!rotation.IsCompleted) Assert.Equal("before", await FetchAsync("before"));
+            await rotation;
+            await DeployAsync("after");
+            Assert.Equal("after", await FetchAsync("after"));
+        }
+        finally
+        {
+            dev.Interrupt();
+            await dev.WaitForExitAsync(Timeout);
+            TestContext.Current.TestOutputHelper!.WriteLine(dev.Output);
+        }
+
+        async Task RotateAsync()
+        {
+            await OkAsync("keys", "rotate", "ca");
+            await OkAsync("keys", "retire", "--grace", "5s");
+        }
+
+        Task DeployAsync(string app)
+        {
+            Directory.CreateDirectory(_scratch[app]);
+            File.WriteAllText(_scratch[$"{app}/index.html"], app);
+            return OkAsync("deploy", app, "--from", "base.tar", "--command", "busybox httpd -f -p $PORT");
+        }
+
+        Task<string> FetchAsync(string app)
+        {
+            http.DefaultRequestHeaders.Host = $"{app}.localhost";
+            return http.GetStringAsync($"http://{ingress}/", Token);
+        }
     }
 
     // Unlike ApiConnection, it does not retry. It reconnects often, so that handshakes happen at every step.
