@@ -17,7 +17,7 @@ public sealed class KeyRecords(IReplicatedStore store, string table)
 {
     public const string Servers = "servers", Deliveries = "deliveries", Agents = "agents", Revoked = "revoked";
 
-    private readonly byte[] _prefix = Encoding.UTF8.GetBytes($"/registry/controlplane.dev/_keys/{table}/");
+    private readonly byte[] _prefix = Encoding.UTF8.GetBytes($"/registry/controlplane.dev/key_records/{table}/");
 
     /// <summary>The store's revision. No record changes while it stays the same.</summary>
     public long Revision => store.Latest.Revision.Value;
