@@ -22,10 +22,8 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature FastRecovery { get; } =
         new("fast-recovery", "Replace the stateless pods of a failed node within 60 seconds");
 
-    public static ClusterFeature SecretsEncryption { get; } = new("secrets-encryption", "Encrypt Secrets at rest");
-
     public static IReadOnlyList<ClusterFeature> All { get; } =
-        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, SecretsEncryption];
+        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
     public bool IsEnabledIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";
