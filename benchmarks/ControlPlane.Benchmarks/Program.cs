@@ -29,6 +29,7 @@ return await Arguments.RunAsync(async () => args switch
     ["mixes", .. var words] => MixScenario.Run(words),
     ["containers", .. var words] => await ContainerScenario.RunAsync(words),
     ["dashboard", .. var words] => await DashboardScenario.RunAsync(words),
+    ["ingress", .. var words] => await IngressScenario.RunAsync(words),
     ["live", .. var words] => await LiveScenario.RunAsync(words),
     _ => RunMeasured(args),
 });

@@ -1,0 +1,261 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
+using System.Net.WebSockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.IngressProxy;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.IngressProxy;
+
+/// <summary>The proxy in process, between real HTTP clients and servers on loopback.</summary>
+public sealed class IngressProxyTests : IAsyncDisposable
+{
+    private readonly IngressForwarder _forwarder = new(TimeProvider.System, NullLogger.Instance);
+    private readonly IngressCertificates _certificates = new(NullLogger.Instance);
+    private readonly Stack<IAsyncDisposable> _servers = [];
+    private readonly HttpClient _http;
+    private string? _subject;
+
+    public IngressProxyTests() => _http = new(new SocketsHttpHandler
+    {
+        UseProxy = false,
+        PooledConnectionLifetime = TimeSpan.Zero,
+        SslOptions = { RemoteCertificateValidationCallback = (_, server, _, _) => (_subject = server!.Subject) != "" },
+    });
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask DisposeAsync()
+    {
+        _http.Dispose();
+        _forwarder.Dispose();
+        foreach (var server in _servers) await server.DisposeAsync();
+    }
+
+    [Theory]
+    [InlineData("a.test", "/api", 2)]
+    [InlineData("A.Test.", "/api/", 1)]
+    [InlineData("a.test", "/api/v1", 1)]
+    [InlineData("a.test", "/api/v2/x", 3)]
+    [InlineData("a.test", "/apis", null)]
+    [InlineData("a.test", "/API", null)]
+    [InlineData("a.test", "/stolen", null)]
+    [InlineData("b.test", "/anything", 6)]
+    [InlineData("c.b.test", "/", 7)]
+    [InlineData("test", "/", 7)]
+    public void The_longest_path_of_the_hosts_owner_wins(string host, string path, int? expected)
+    {
+        List<IngressView> oldestFirst =
+        [
+            IngressOf("one", "a.test", "/api/", 1), IngressOf("one", "a.test", "/api", 2, "Exact"),
+            IngressOf("one", "a.test", "/api/v2", 3), IngressOf("one", "a.test", "/api", 4),
+            IngressOf("two", "a.test", "/stolen", 5), IngressOf("two", "*.test", "/", 6),
+            new() { Metadata = new() { Namespace = "two" }, Spec = new(DefaultBackend: BackendOf(7)) },
+        ];
+        var ids = Enumerable.Range(1, 7).Select(id => (Namespace: id < 5 ? "one" : "two", Id: id)).ToList();
+        var routes = new IngressRoutes(oldestFirst, ids.Select(one => ServiceOf(one.Namespace, one.Id)),
+            ids.Select(one => SliceOf(one.Namespace, one.Id, one.Id)));
+        Assert.Equal(expected is null ? null : $"http://127.0.0.1:{expected}", routes.Match(host, path)?.Next(null));
+        Assert.All(routes.SecretsFor("a.test"), secret => Assert.Equal("one", secret.Namespace));
+    }
+
+    [Fact]
+    public async Task The_pod_gets_the_host_the_path_and_forwarded_headers_that_the_client_cannot_forge()
+    {
+        Route(await StartPodAsync(context => context.Response.WriteAsync(
+            $"{context.Request.Path}{context.Request.QueryString} {string.Join(' ', context.Request.Headers)}")));
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"http://{await ListenAsync()}/a%2Fb?q=%26");
+        request.Headers.Host = "a.test";
+        foreach (var name in "X-Forwarded-For X_Forwarded_For X-Forwarded-Prefix Forwarded X-Real-IP".Split(' '))
+        {
+            request.Headers.Add(name, "forged");
+        }
+
+        var seen = await (await _http.SendAsync(request, Token)).Content.ReadAsStringAsync(Token);
+        Assert.StartsWith("/a%2Fb?q=%26 [Host, a.test] [X-Forwarded-For, 127.0.0.1]", seen);
+        Assert.Contains("[X-Forwarded-Proto, http] [X-Forwarded-Host, a.test]", seen);
+        Assert.DoesNotContain("forged", seen);
+    }
+
+    [Fact]
+    public async Task A_post_moves_on_from_a_closed_port_even_to_a_terminating_pod()
+    {
+        using var closed = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        closed.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        var echo = await StartPodAsync(context => context.Request.Body.CopyToAsync(context.Response.Body));
+        Route(SliceOf("one", 1, ((IPEndPoint)closed.LocalEndPoint!).Port),
+            echo with { Endpoints = [echo.Endpoints[0] with { Conditions = new(false, true, true) }] });
+        using var response = await _http.PostAsync($"http://{await ListenAsync()}", new StringContent("order"), Token);
+        Assert.Equal("order", await response.Content.ReadAsStringAsync(Token));
+    }
+
+    [Fact]
+    public async Task A_post_that_reached_a_pod_is_not_repeated()
+    {
+        var count = 0;
+        Task Crash(HttpContext context)
+        {
+            Interlocked.Increment(ref count);
+            context.Abort();
+            return Task.CompletedTask;
+        }
+
+        Route(await StartPodAsync(Crash), await StartPodAsync(Crash));
+        using var response = await _http.PostAsync($"http://{await ListenAsync()}", null, Token);
+        Assert.Equal((HttpStatusCode.BadGateway, 1), (response.StatusCode, count));
+    }
+
+    [Fact]
+    public async Task A_WebSocket_outlives_its_route()
+    {
+        Route(await StartPodAsync(async context =>
+        {
+            using var server = await context.WebSockets.AcceptWebSocketAsync();
+            var message = new byte[4];
+            await server.ReceiveAsync(message, Token);
+            await server.SendAsync(message, WebSocketMessageType.Text, true, Token);
+            await server.CloseAsync(WebSocketCloseStatus.NormalClosure, "", Token);
+        }));
+        var address = await ListenAsync();
+        using var client = new ClientWebSocket();
+        await client.ConnectAsync(new($"ws://{address}"), _http, Token);
+        Route();
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, (await _http.GetAsync($"http://{address}", Token)).StatusCode);
+        await client.SendAsync("ping"u8.ToArray(), WebSocketMessageType.Text, true, Token);
+        var reply = new byte[4];
+        await client.ReceiveAsync(reply, Token);
+        Assert.Equal("ping"u8.ToArray(), reply);
+    }
+
+    [Fact]
+    public async Task A_gRPC_call_streams_in_both_directions_and_gets_its_status()
+    {
+        Route(await StartPodAsync(async context =>
+        {
+            context.Response.ContentType = "application/grpc";
+            await context.Request.Body.CopyToAsync(context.Response.Body, Token);
+            context.Response.AppendTrailer("grpc-status", "0");
+        }, HttpProtocols.Http2));
+        LoadCertificate("first");
+        using var channel = Grpc.Net.Client.GrpcChannel.ForAddress(
+            $"https://{await ListenAsync(hasTls: true)}", new() { HttpClient = _http });
+        var text = Grpc.Core.Marshallers.StringMarshaller;
+        var method = new Grpc.Core.Method<string, string>(Grpc.Core.MethodType.DuplexStreaming, "a", "b", text, text);
+        using var call = channel.CreateCallInvoker().AsyncDuplexStreamingCall(method, null, new());
+        foreach (var message in (string[])["one", "two"])
+        {
+            await call.RequestStream.WriteAsync(message, Token);
+            Assert.True(await call.ResponseStream.MoveNext(Token));
+            Assert.Equal(message, call.ResponseStream.Current);
+        }
+
+        await call.RequestStream.CompleteAsync();
+        Assert.False(await call.ResponseStream.MoveNext(Token));
+        Assert.Equal(Grpc.Core.StatusCode.OK, call.GetStatus().StatusCode);
+    }
+
+    [Fact]
+    public async Task An_invalid_Secret_leaves_the_previous_certificate_in_use()
+    {
+        Route();
+        var url = $"https://{await ListenAsync(hasTls: true)}";
+        await Assert.ThrowsAsync<HttpRequestException>(() => _http.GetAsync(url, Token));
+        LoadCertificate("first");
+        LoadCertificate("second");
+        _certificates.Load(new("one", "tls"), new() { Data = new Dictionary<string, byte[]> { ["tls.crt"] = [1] } });
+        await _http.GetAsync(url, Token);
+        Assert.Equal("CN=second", _subject);
+    }
+
+    [Fact]
+    public async Task A_port_in_use_is_not_taken_while_its_owner_restarts()
+    {
+        var time = new FakeTimeProvider();
+        using var owner = new TcpListener(IPAddress.Loopback, 0);
+        owner.Start();
+        var address = $"{owner.LocalEndpoint}";
+        await using var listener = new IngressListener(_forwarder.HandleAsync, null, time);
+        await listener.ListenAsync(address, Token);
+        owner.Stop();
+        await listener.ListenAsync(address, Token);
+        Assert.StartsWith($"port {address} is in use", listener.Error);
+        time.Advance(TimeSpan.FromSeconds(30));
+        await listener.ListenAsync(address, Token);
+        await listener.ListenAsync("eighty", Token);
+        Assert.Contains("\"eighty\" is not IP:PORT", listener.Error);
+        Assert.Equal(HttpStatusCode.NotFound, (await _http.GetAsync($"http://{address}", Token)).StatusCode);
+    }
+
+    private static IngressBackend BackendOf(int id) => new(Service: new($"s{id}", new(Number: 80)));
+
+    private static IngressView IngressOf(string @namespace, string? host, string path, int id, string type = "Prefix")
+    {
+        IngressRule rule = new(host, new(Paths: [new(path, type, BackendOf(id))]));
+        IngressSpec spec = new(Tls: [new(null, "tls")], Rules: [rule]);
+        return new() { Metadata = new() { Namespace = @namespace }, Spec = spec };
+    }
+
+    private static Service ServiceOf(string @namespace, int id) => new()
+    {
+        Metadata = new() { Namespace = @namespace, Name = $"s{id}" },
+        Spec = new() { Ports = [new() { Port = 80 }] },
+    };
+
+    private static EndpointSlice SliceOf(string @namespace, int id, int port) => new()
+    {
+        Metadata = new()
+        {
+            Namespace = @namespace,
+            Labels = ImmutableDictionary<string, string>.Empty.Add("kubernetes.io/service-name", $"s{id}"),
+        },
+        Ports = [new() { Port = port }],
+        Endpoints = [new() { Addresses = ["127.0.0.1"] }],
+    };
+
+    private void Route(params EndpointSlice[] pods) =>
+        _forwarder.Routes = new([IngressOf("one", null, "/", 1)], [ServiceOf("one", 1)], pods);
+
+    private void LoadCertificate(string name)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using var certificate = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        var data = new Dictionary<string, byte[]>
+        {
+            ["tls.crt"] = Encoding.UTF8.GetBytes(certificate.ExportCertificatePem()),
+            ["tls.key"] = Encoding.UTF8.GetBytes(key.ExportPkcs8PrivateKeyPem()),
+        };
+        _certificates.Load(new("one", "tls"), new() { Data = data });
+    }
+
+    private async Task<IPEndPoint> ListenAsync(bool hasTls = false)
+    {
+        var listener = new IngressListener(_forwarder.HandleAsync,
+            hasTls ? name => _certificates.Find(_forwarder.Routes.SecretsFor(name)) : null, TimeProvider.System);
+        _servers.Push(listener);
+        await listener.ListenAsync("127.0.0.1:0", Token);
+        return listener.Address;
+    }
+
+    private async Task<EndpointSlice> StartPodAsync(RequestDelegate handler, HttpProtocols http = HttpProtocols.Http1)
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, port => port.Protocols = http));
+        var pod = builder.Build();
+        _servers.Push(pod);
+        pod.UseWebSockets().Run(handler);
+        await pod.StartAsync(Token);
+        return SliceOf("one", 1, new Uri(pod.Urls.Single()).Port);
+    }
+}
