@@ -47,12 +47,18 @@ public sealed partial class ManualTests
             (scratch, _) => BusyBoxImage.Build().Save(scratch["busybox.tar"], "busybox:latest"));
     }
 
+    // It opens a fixed port on the node's address, so .ci/long.d/ingress gives it a network namespace.
+    [SlowFact(budgetSeconds: 180)]
+    [Trait("Suite", "Long")]
+    public Task The_ingress_guide_prints_what_the_page_shows() => RunAsync("docs/guides/ingress.md", Kubectl.Newest);
+
     // The first command starts a server, and at most one other ends with an ampersand.
     private static async Task RunAsync(
         string page, string version, Action<Scratch, Dictionary<string, string>>? prepare = null)
     {
-        var httpPort = Scratch.FreePorts(1)[0];
-        var steps = ConsoleBlock().Matches(Repository.Read(page).Replace(":8000", $":{httpPort}"))
+        var ports = Scratch.FreePorts(2);
+        var text = Repository.Read(page).Replace(":8000", $":{ports[0]}").Replace(":8443", $":{ports[1]}");
+        var steps = ConsoleBlock().Matches(text)
             .SelectMany(block => Prompt().Split(block.Groups["text"].Value).Skip(1))
             .Select(step => step.Split('\n', StringSplitOptions.RemoveEmptyEntries))
             .Select(lines => (Command: lines[0], Output: lines[1..])).ToList();
@@ -80,7 +86,7 @@ public sealed partial class ManualTests
         // The default ports may be in use.
         await using var dev = BinaryProcess.Start("bash", scratch.DirectoryPath, environment,
             ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 "
-                + $"--ingress-listen 127.0.0.1:{httpPort} --ingress-tls-listen 127.0.0.1:0"]);
+                + $"--ingress-listen 127.0.0.1:{ports[0]} --ingress-tls-listen 127.0.0.1:{ports[1]}"]);
         await dev.WaitForLineAsync("Dashboard: ", Deadline);
         AssertPrints(steps[0].Command, steps[0].Output, dev.Output);
 
