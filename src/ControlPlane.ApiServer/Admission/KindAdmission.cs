@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
@@ -23,7 +24,7 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
     public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
 
     public override void Mutate(AdmissionRequest request) => KindTable.RulesOf(request.Resource)
-        .Admit(request.Object!, request.OldObject is null, SurroundingsOf(request.View, context.NodeLoss));
+        .Admit(request.Object!, request.OldObject is null, SurroundingsOf(request, context.NodeLoss));
 
     public override void Validate(AdmissionRequest request)
     {
@@ -33,9 +34,12 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
         ClusterFeatureWarnings.Add(request);
     }
 
-    private static Surroundings SurroundingsOf(StoreView view, NodeLossTimes nodeLoss)
+    private static Surroundings SurroundingsOf(AdmissionRequest request, NodeLossTimes nodeLoss)
     {
-        return new(Find, Having, nodeLoss.NotReadyTolerationSeconds, nodeLoss.UnreachableTolerationSeconds);
+        var view = request.View;
+        var isFast = request.Resource is { Plural: "pods", Group: "" } && view.IsEnabled(ClusterFeature.FastRecovery);
+        return new(Find, Having, nodeLoss.NotReadyTolerationSeconds,
+            isFast ? FastRecovery.TolerationSeconds(request.Object!, nodeLoss) : nodeLoss.UnreachableTolerationSeconds);
 
         JsonObject? Find(ResourceDescriptor resource, string? @namespace, string name) =>
             view.Find(resource, @namespace, name) is { } record ? StoredObjects.ToDocument(record) : null;

@@ -20,6 +20,7 @@ internal static class NodeLossSettings
                 ?? defaults.NotReadyTolerationSeconds,
             UnreachableTolerationSeconds = Seconds(settings, ServerFlags.UnreachableToleration)
                 ?? defaults.UnreachableTolerationSeconds,
+            AllowsFastRecovery = settings[ServerFlags.UnreachableToleration] is null,
         };
     }
 

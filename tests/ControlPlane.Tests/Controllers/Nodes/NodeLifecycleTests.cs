@@ -4,8 +4,10 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.ApiServer.Admission;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Tests.ApiServer.Admission;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -66,6 +68,21 @@ public sealed class NodeLifecycleTests
         await SweepAfter(1000, silent: 3);
         Assert.All(_api.All<Node>(), node => Assert.Equal(["unreachable:NoSchedule"], TaintsOf(node)));
         Assert.False(_api.All<Pod>()[0].Metadata.IsBeingDeleted);
+    }
+
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    public async Task Fast_recovery_evicts_within_55_seconds_unless_more_nodes_time_out(int silent, bool isEvicted)
+    {
+        AddNodes(5);
+        AddPod("p", "n0",
+            FastRecovery.TolerationSeconds(FastRecoveryTests.PodOf(), new() { AllowsFastRecovery = true }));
+
+        // The others send their last heartbeat a whole interval after the first node.
+        await SweepAfter(10, silent: 1);
+        for (var second = 10; second < 55; second++) await SweepAfter(1, silent);
+        Assert.Equal(isEvicted, _api.All<Pod>()[0].Metadata.IsBeingDeleted);
     }
 
     [Fact]

@@ -1,0 +1,29 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
+
+namespace ControlPlane.ApiServer.Admission;
+
+/// <summary>Shortens the time for which stateless pods stay on an unreachable node (ADR 102).</summary>
+internal static class FastRecovery
+{
+    private const int MarginSeconds = 5;
+
+    /// <summary>Returns a new pod's default toleration of an unreachable node.</summary>
+    public static int TolerationSeconds(JsonObject pod, NodeLossTimes times)
+    {
+        if (!times.AllowsFastRecovery || !IsStateless(pod)) return times.UnreachableTolerationSeconds;
+
+        // In a partition, the nodes time out up to one heartbeat interval apart. The pods of the first must stay until
+        // the last has timed out, or they would be evicted before the partition is detected.
+        var heartbeatSeconds = times.GracePeriod.TotalSeconds / 4;
+        return (int)Math.Min(heartbeatSeconds + MarginSeconds, times.UnreachableTolerationSeconds);
+    }
+
+    // The old pod may still be running, which is harmless only for interchangeable replicas.
+    private static bool IsStateless(JsonObject pod) =>
+        pod.Items("metadata", "ownerReferences").Any(
+            owner => owner.Flag("controller") == true && owner.Text("kind") is "ReplicaSet" or "ReplicationController")
+        && pod.Items("spec", "volumes").All(volume => volume.All(source => source.Key
+            is "name" or "emptyDir" or "configMap" or "secret" or "downwardAPI" or "projected" or "image"));
+}
