@@ -1,4 +1,4 @@
-# Only pods of the web tier may reach the database. Requires a network plug-in: this server does not enforce it.
+# Only pods of the web tier may reach the database.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

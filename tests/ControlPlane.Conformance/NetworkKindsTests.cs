@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>Kinds that need a third-party controller: kubectl works with them and shows a warning.</summary>
+/// <summary>kubectl works with Ingresses and NetworkPolicies, and warns about those that have no effect.</summary>
 public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]
@@ -30,7 +30,7 @@ public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServe
             """;
         var applied = await kubectl.RunAsync(["-n", space, "apply", "-f", "-"], Policy);
         Assert.Equal("networkpolicy.networking.k8s.io/db created\n", applied.Output);
-        Assert.Contains("Warning: spec: NetworkPolicies are not enforced by this server", applied.Error);
+        Assert.Contains("Warning: spec: has no effect: no node runs images as root", applied.Error);
 
         Assert.Matches(
             @"NAME\s+CLASS\s+HOSTS\s+ADDRESS\s+PORTS\s+AGE\s+web\s+nginx\s+web\.example\.com\s+80\s+\d+s",

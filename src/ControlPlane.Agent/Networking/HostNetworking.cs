@@ -37,7 +37,7 @@ internal sealed class HostNetworking(
     private DnsServer? _dnsServer;
     private string? _warning;
     private readonly string _rangeFile = Path.Combine(data, "pod-range");
-    private IPNetwork? _range = RangeIn(Path.Combine(data, "pod-range"));
+    private IPNetwork? _range = SavedPodCidr(data);
 
     private readonly TaskCompletionSource _used = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _routed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -45,6 +45,8 @@ internal sealed class HostNetworking(
     public string NodeName => name;
 
     public IPAddress NodeAddress { get; } = nodeAddress;
+
+    public PolicyEnforcer Policies { get; } = new(Path.GetFullPath(data), name, () => SavedPodCidr(data), time);
 
     /// <summary>Completes when this host first needs routes to the pods of other nodes.</summary>
     public Task WhenRouted => Task.WhenAny(_used.Task, _routed.Task);
@@ -61,7 +63,12 @@ internal sealed class HostNetworking(
 
     /// <summary>A description of the networking features that this host lacks, or null if none are known.</summary>
     public string? Warning =>
-        $"{_warning ?? _rules.Warning} {_firewall.Warning}".Trim() is { Length: > 0 } limit ? limit : null;
+        string.Join(' ', new[] { _warning ?? _rules.Warning, _firewall.Warning, Policies.Warning }.OfType<string>())
+            is { Length: > 0 } limit ? limit : null;
+
+    /// <summary>Returns the pod CIDR that is saved in an agent's data directory, or null.</summary>
+    public static IPNetwork? SavedPodCidr(string data) =>
+        Path.Combine(data, "pod-range") is var file && File.Exists(file) ? Parse(File.ReadAllText(file)) : null;
 
     /// <summary>Restores the allow rules if the host firewall was enabled or reloaded since the last check.</summary>
     public void SyncFirewall() => _firewall.Open(recheck: true);
@@ -153,12 +160,13 @@ internal sealed class HostNetworking(
         return null;
     }
 
-    /// <summary>Sets up Services, DNS and host ports for a pod with an address in <see cref="PodCidr"/>.</summary>
+    /// <summary>Sets up policies, Services, DNS and host ports for a pod in <see cref="PodCidr"/>.</summary>
     /// <param name="link">The host interface that leads to the pod.</param>
     /// <param name="isFirst">See <see cref="SetUpPod"/>.</param>
     public PodNetwork Connect(Pod pod, int container, PodNetwork network, string link, bool isFirst)
     {
         var range = _range!.Value;
+        Policies.AddPod(pod, network.Address, isAdopted: false);
         var rejection = TryAddRules(pod, network, link, range);
         _firewall.Open(recheck: false);
         _warning = rejection is null ? null
@@ -218,6 +226,7 @@ internal sealed class HostNetworking(
     {
         if (_range is not { } range || network is null && !UsesClusterDnsOnHost(pod)) return;
         Restore(range);
+        if (network is not null) Policies.AddPod(pod, network.Address, isAdopted: true);
         _rules.Adopt("names", range, EnsureDnsServer(range));
         _rules.Adopt(
             pod.Metadata.Uid, range, network is null ? [] : [.. DnatRule.ForHostPorts(pod, network.Address)]);
@@ -228,12 +237,14 @@ internal sealed class HostNetworking(
     public void TearDownPod(Pod pod, string directory)
     {
         PodNetworks.Remove(directory);
+        Policies.RemovePod(pod);
         _rules.Remove(pod.Metadata.Uid);
     }
 
     /// <summary>Removes the rules and the tunnel. Call when no pod needs them.</summary>
     public void Clear()
     {
+        Policies.Clear();
         _rules.Clear();
         _firewall.Close();
         _tunnel.Clear();
@@ -337,8 +348,6 @@ internal sealed class HostNetworking(
     private static string Reason(string? missing) => missing is null
         ? "This node has no spec.podCIDR."
         : $"The agent cannot create network namespaces: {missing}.";
-
-    private static IPNetwork? RangeIn(string file) => File.Exists(file) ? Parse(File.ReadAllText(file)) : null;
 
     // Only IPv4 ranges with usable host addresses are supported.
     private static IPNetwork? Parse(string? text) =>

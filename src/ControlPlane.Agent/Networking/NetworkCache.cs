@@ -4,15 +4,18 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>
-/// The last known Services, EndpointSlices, nodes and address ranges, stored in <c>&lt;data&gt;/network-cache</c>. An
-/// agent that starts while the API is unavailable builds DNS, DNAT rules and routes from them.
+/// The last known Services, EndpointSlices, nodes, policies and address ranges, in <c>&lt;data&gt;/network-cache</c>.
+/// An agent that starts while the API is unavailable builds DNS, nftables rules and routes from them.
 /// </summary>
 internal sealed class NetworkCache(string data)
 {
@@ -35,6 +38,16 @@ internal sealed class NetworkCache(string data)
             IsSticky = rule.Flag("sticky") == true,
             Sources = [.. rule.Texts("sources").Select(text => IPNetwork.Parse(text))],
         }).ToList()) ?? [];
+
+    public PolicyInputs? Policies => CacheFile.Read(PathOf("policies"), json => new PolicyInputs(
+        ListOf<NetworkPolicyView>(json["policies"]), ListOf<Pod>(json["pods"]), ListOf<Namespace>(json["namespaces"])));
+
+    public void Save(PolicyInputs inputs) => CacheFile.Write(PathOf("policies"), new JsonObject
+    {
+        ["policies"] = ArrayOf(inputs.Policies.Select(policy => policy with { Metadata = Trim(policy.Metadata) })),
+        ["pods"] = ArrayOf(inputs.Pods),
+        ["namespaces"] = ArrayOf(inputs.Namespaces),
+    });
 
     public void Save(IEnumerable<DnatRule> loadBalancers) => CacheFile.Write(PathOf("load-balancers"),
         new JsonArray([.. loadBalancers.Select(rule => new JsonObject
@@ -69,12 +82,16 @@ internal sealed class NetworkCache(string data)
     private static ObjectMeta Trim(ObjectMeta metadata) =>
         new() { Name = metadata.Name, Namespace = metadata.Namespace, CreationTimestamp = metadata.CreationTimestamp };
 
-    private void Write<T>(IEnumerable<T> items) where T : class, IResource<T> => CacheFile.Write(
-        PathOf(T.Resource.Plural),
-        new JsonArray([.. items.Select(one => JsonSerializer.SerializeToNode(one, T.TypeInfo))]));
+    private static JsonArray ArrayOf<T>(IEnumerable<T> items) where T : class, IResource<T> =>
+        new([.. items.Select(one => JsonSerializer.SerializeToNode(one, T.TypeInfo))]);
 
-    private List<T>? Load<T>() where T : class, IResource<T> => CacheFile.Read(PathOf(T.Resource.Plural),
-        json => json.AsArray().Select(item => item.Deserialize(T.TypeInfo)).OfType<T>().ToList());
+    private static List<T> ListOf<T>(JsonNode? json) where T : class, IResource<T> =>
+        [.. (json?.AsArray() ?? []).Select(item => item.Deserialize(T.TypeInfo)).OfType<T>()];
+
+    private void Write<T>(IEnumerable<T> items) where T : class, IResource<T> =>
+        CacheFile.Write(PathOf(T.Resource.Plural), ArrayOf(items));
+
+    private List<T>? Load<T>() where T : class, IResource<T> => CacheFile.Read(PathOf(T.Resource.Plural), ListOf<T>);
 
     private string PathOf(string name) => Path.Combine(_directory, $"{name}.json");
 }

@@ -62,6 +62,7 @@ internal sealed class NetworkController(
     public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
         SyncFirewallLoopAsync(cancellationToken),
         new LoadBalancerController(client, network, time, logger).RunAsync(cancellationToken),
+        new PolicyWatcher(client, network.Policies, time, logger).RunAsync(cancellationToken),
         SyncLoopAsync(network.WhenUsed, WatchServices, "services", cancellationToken),
         SyncLoopAsync(network.WhenRouted, group =>
         {

@@ -24,7 +24,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     private static readonly IPNetwork Loopback = new(IPAddress.Parse("127.0.0.0"), 8);
 
     private readonly string _table = TableOf(data);
-    private readonly string _proxyMarkerFile = Path.Combine(data, "relays-ports");
+    private readonly string _proxyMarkerFile = ProxyMarkerOf(data);
     private readonly Lock _lock = new();
     private readonly Dictionary<string, ImmutableArray<DnatRule>> _rulesByOwner = [];
     private IPNetwork? _written;
@@ -45,6 +45,9 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     /// <summary>Returns the table name for an agent's data directory.</summary>
     public static string TableOf(string data) =>
         TablePrefix + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8];
+
+    /// <summary>Returns the path of a file that exists while the agent uses the userspace fallback.</summary>
+    public static string ProxyMarkerOf(string data) => Path.Combine(data, "relays-ports");
 
     public static bool IsTableOfAgent(string table) => table.StartsWith(TablePrefix, StringComparison.Ordinal);
 
@@ -306,16 +309,11 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     private static void AddMaps(
         NftablesBatch batch, string prefix, IReadOnlyList<DnatRule> forwards, Func<DnatRule, string> chainOf)
     {
-        const int port3 =
-            NftablesExpressions.ProtocolType << NftablesExpressions.TypeBits | NftablesExpressions.PortType;
-        const int address3 = NftablesExpressions.AddressType << 2 * NftablesExpressions.TypeBits | port3;
-        var elements = forwards.ToLookup(forward => forward.Address is not null, forward => ((byte[])
-        [
-            .. forward.Address?.GetAddressBytes() ?? [], forward.Protocol, 0, 0, 0,
-            (byte)(forward.Port >> 8), (byte)forward.Port, 0, 0,
-        ], chainOf(forward)));
-        batch.AddMap(prefix + ByAddress, address3, 12, [.. elements[true]]);
-        batch.AddMap(prefix + ByPort, port3, 8, [.. elements[false]]);
+        var elements = forwards.ToLookup(forward => forward.Address is not null, forward => (
+            NftablesExpressions.KeyOf(forward.Address?.GetAddressBytes() ?? [], forward.Protocol, forward.Port),
+            chainOf(forward)));
+        batch.AddMap(prefix + ByAddress, NftablesExpressions.DestinationType, 12, [.. elements[true]]);
+        batch.AddMap(prefix + ByPort, NftablesExpressions.ProtocolPortType, 8, [.. elements[false]]);
     }
 
     /// <summary>

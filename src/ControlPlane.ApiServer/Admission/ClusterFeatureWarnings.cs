@@ -15,6 +15,9 @@ internal static class ClusterFeatureWarnings
             case { Plural: "ingresses", Group: "networking.k8s.io" }:
                 CheckIngress(request);
                 break;
+            case { Plural: "networkpolicies", Group: "networking.k8s.io" }:
+                Require(request, ClusterFeature.NetworkPolicy, "spec");
+                break;
             case { Plural: "services", Group: "" }:
                 CheckService(request);
                 break;

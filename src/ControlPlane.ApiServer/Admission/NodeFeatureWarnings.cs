@@ -9,7 +9,7 @@ using ControlPlane.Store.States;
 namespace ControlPlane.ApiServer.Admission;
 
 /// <summary>
-/// Warns about pod and Service fields that no node in the cluster supports, based on the nodes'
+/// Warns about pod, Service and NetworkPolicy fields that no node in the cluster supports, based on the nodes'
 /// <see cref="RuntimeLabels"/>. Produces no warnings if there are no real nodes or if any node's features are unknown.
 /// </summary>
 internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> warnings)
@@ -20,10 +20,14 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
     private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
 
+    private static readonly Requirement PodNetwork =
+        new(node => node is { Runtime: not "process", IsRootless: false }, "no node runs images as root");
+
     /// <summary>Adds the warnings for a document that is being written.</summary>
     public void Add(JsonObject document, ResourceDescriptor resource)
     {
         foreach (var (path, pod) in WorkloadTemplates.Of(document, resource)) CheckPod(pod, path);
+        if (resource is { Plural: "networkpolicies", Group: "networking.k8s.io" }) Require("spec", PodNetwork);
         if (resource.Group != "") return;
         if (resource.Plural == "services") CheckService(document);
         else if (resource.Plural == "pods") CheckPod(document, null);
@@ -32,7 +36,7 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
     private void CheckService(JsonObject service)
     {
         if (service.Text("spec", "clusterIP") is "" or "None") return;
-        if (AnyNode(node => node is { Runtime: not "process", IsRootless: false })) return;
+        if (AnyNode(PodNetwork.IsMetBy)) return;
         warnings.Add("spec.clusterIP: has no effect: no node runs images as root; connect to the addresses in the "
             + "service's endpoints");
     }

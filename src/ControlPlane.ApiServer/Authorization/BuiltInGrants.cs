@@ -24,6 +24,9 @@ internal static class BuiltInGrants
         // Agents route traffic to pods on other nodes and to Services (ADR 50).
         Rule("get list watch", "", "pods persistentvolumes nodes services"),
         Rule("get list watch", "discovery.k8s.io", "endpointslices"),
+        // NetworkPolicies select peers by the labels of their namespaces.
+        Rule("list watch", "networking.k8s.io", "networkpolicies"),
+        Rule("list watch", "", "namespaces"),
         Rule("get", "", "configmaps secrets endpoints persistentvolumeclaims"),
         Rule("create update patch", "", "nodes nodes/status events"),
         Rule("create update patch", "events.k8s.io", "events"),

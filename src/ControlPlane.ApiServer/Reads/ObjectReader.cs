@@ -4,6 +4,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Watches;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
 
@@ -50,6 +51,7 @@ internal sealed class ObjectReader(PipelineContext context)
         }
 
         var page = List(view, request, prefix, start);
+        if (selection.IsRedacted) return page with { Records = [.. page.Records.Select(PolicyPeers.Redact)] };
         return request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)
             ? page
             : page with { Records = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken) };

@@ -149,6 +149,7 @@ internal sealed class WatchCursor : IDisposable
     {
         if (Selection.TypeOf(change, out var usesPrevious) is { } type)
         {
+            if (Selection.IsRedacted) change = change.Redacted;
             changes.Add(new SelectedChange(
                 type, change, usesPrevious, VersionConversion.NeedsConversion(Selection.Resource)
                     ? Selection.Resource : null));

@@ -78,6 +78,9 @@ internal sealed class MachinePool : IAsyncDisposable
             $"--pid={spaces}/pid_for_children", "sh", "-c", $"cd '{Scratch[machine]}'; {script}"])).Output;
     }
 
+    /// <summary>Returns the path at which this process reaches a machine's absolute path, with its mounts.</summary>
+    public string PathOn(string machine, string path) => $"/proc/{_machines[machine].Id}/root{path}";
+
     public void CutPower(string machine) => _machines[machine].KillTree();
 
     public async ValueTask DisposeAsync()
@@ -92,6 +95,7 @@ internal sealed class MachinePool : IAsyncDisposable
         foreach (var server in _servers) await server.DisposeAsync();
         await RunAsync("sh", ["-c", $"ip link delete {Switch}; for pod in $(ls machine-*/pods); do "
             + $"rmdir {ControlGroup.HostRoot}/*/controlplane/$pod-* {ControlGroup.HostRoot}/controlplane/$pod-*; done"]);
+        await RunAsync("sh", ["-c", "for own in $(cat *.cgroups); do find $own -type d -delete; done"]);
         Registry.Dispose();
         RecursiveDelete.Delete(Scratch.DirectoryPath);
     }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using ControlPlane.Agent.Networking.Netlink;
 
 namespace ControlPlane.Agent.Networking.Nftables;
@@ -10,11 +11,28 @@ internal static class NftablesExpressions
 {
     public const int AddressType = 7, ProtocolType = 12, PortType = 13;
     public const int TypeBits = 6;
+    public const int ProtocolPortType = ProtocolType << TypeBits | PortType;
+    public const int DestinationType = AddressType << 2 * TypeBits | ProtocolPortType;
 
     private const int Register1 = 1, Word0 = 8, Word1 = 9, Word2 = 10;
-    private const int Link = 4, Protocol = 16;
+    private const int Link = 4, LinkName = 6, Protocol = 16;
     private const int NetworkHeader = 1, TransportHeader = 2;
     private const int SourceAt = 12, DestinationAt = 16, AddressBytes = 4;
+
+    /// <summary>Returns a number in network byte order.</summary>
+    public static byte[] BytesOf(uint number) => BitConverter.GetBytes(IPAddress.HostToNetworkOrder((int)number));
+
+    /// <summary>Returns a key of <see cref="DestinationType"/>, or of <see cref="ProtocolPortType"/>.</summary>
+    /// <param name="address">Empty for the latter.</param>
+    public static byte[] KeyOf(byte[] address, byte protocol, int port) =>
+        [.. address, protocol, 0, 0, 0, (byte)(port >> 8), (byte)port, 0, 0];
+
+    /// <summary>Looks up the source or destination address in a verdict map.</summary>
+    public static void DispatchByAddress(this NetlinkMessage rule, bool isSource, string map)
+    {
+        rule.LoadAddress(isSource);
+        rule.LookUp(map, Register1, 0);
+    }
 
     /// <summary>Looks up the destination address, protocol and port in a verdict map.</summary>
     public static void DispatchByDestination(this NetlinkMessage rule, string map)
@@ -51,6 +69,44 @@ internal static class NftablesExpressions
     public static void RequireDestination(this NetlinkMessage rule, IPNetwork network, bool isIn = true) =>
         rule.RequireAddress(DestinationAt, network, isIn);
 
+    public static void RequireAddressIn(this NetlinkMessage rule, bool isSource, string set)
+    {
+        rule.LoadAddress(isSource);
+        rule.LookUp(set, Register1, null);
+    }
+
+    /// <summary>Matches an inclusive range of source or destination addresses.</summary>
+    public static void RequireAddresses(this NetlinkMessage rule, bool isSource, uint first, uint last)
+    {
+        rule.LoadAddress(isSource);
+        rule.CompareRange(BytesOf(first), BytesOf(last));
+    }
+
+    /// <summary>Matches a protocol and an inclusive range of destination ports.</summary>
+    public static void RequirePorts(this NetlinkMessage rule, byte protocol, int first, int last)
+    {
+        rule.LoadMeta(Register1, Protocol);
+        rule.Compare([protocol]);
+        rule.Load(Register1, TransportHeader, 2, 2);
+        rule.CompareRange(BytesOf((uint)first)[2..], BytesOf((uint)last)[2..]);
+    }
+
+    /// <summary>Matches packets that arrived on an interface whose name has this prefix.</summary>
+    public static void RequireInputPrefix(this NetlinkMessage rule, string prefix)
+    {
+        rule.LoadMeta(Register1, LinkName);
+        rule.Compare(Encoding.ASCII.GetBytes(prefix));
+    }
+
+    /// <summary>Matches packets whose source address is not routed to the interface on which they arrived.</summary>
+    public static void RequireNoReversePath(this NetlinkMessage rule)
+    {
+        const uint outputLink = 1, bySourceAndInput = 1 | 8;
+        rule.Add("fib",
+            data => data.PutBigEndian(1, Register1).PutBigEndian(2, outputLink).PutBigEndian(3, bySourceAndInput));
+        rule.Compare(new byte[sizeof(int)]);
+    }
+
     /// <summary>Matches packets whose source address ends in the given byte.</summary>
     public static void RequireSourceEnding(this NetlinkMessage rule, byte last)
     {
@@ -76,14 +132,10 @@ internal static class NftablesExpressions
     }
 
     /// <summary>Matches packets in conntrack state NEW.</summary>
-    public static void RequireNewConnection(this NetlinkMessage rule)
-    {
-        const uint state = 0;
-        const byte isNew = 8;
-        rule.Add("ct", data => data.PutBigEndian(1, Register1).PutBigEndian(2, state));
-        rule.Mask([isNew, 0, 0, 0]);
-        rule.Compare(new byte[AddressBytes], isEqual: false);
-    }
+    public static void RequireNewConnection(this NetlinkMessage rule) => rule.RequireStates(8);
+
+    /// <summary>Matches packets in conntrack state ESTABLISHED or RELATED.</summary>
+    public static void RequireEstablished(this NetlinkMessage rule) => rule.RequireStates(2 | 4);
 
     /// <summary>Rejects TCP with a reset, which unlike ICMP is not rate-limited.</summary>
     public static void ResetTcp(this NetlinkMessage rule)
@@ -154,6 +206,21 @@ internal static class NftablesExpressions
         rule.Mask(BitConverter.GetBytes(IPAddress.HostToNetworkOrder(mask)));
         rule.Compare(network.BaseAddress.GetAddressBytes(), isIn);
     }
+
+    private static void RequireStates(this NetlinkMessage rule, byte states)
+    {
+        const uint state = 0;
+        rule.Add("ct", data => data.PutBigEndian(1, Register1).PutBigEndian(2, state));
+        rule.Mask([states, 0, 0, 0]);
+        rule.Compare(new byte[AddressBytes], isEqual: false);
+    }
+
+    private static void LoadAddress(this NetlinkMessage rule, bool isSource) =>
+        rule.Load(Register1, NetworkHeader, isSource ? SourceAt : DestinationAt, AddressBytes);
+
+    private static void CompareRange(this NetlinkMessage rule, byte[] first, byte[] last) => rule.Add("range", data =>
+        data.PutBigEndian(1, Register1).PutBigEndian(2, 0)
+            .Nest(3, value => value.Put(1, first)).Nest(4, value => value.Put(1, last)));
 
     private static void Add(this NetlinkMessage rule, string name, Action<NetlinkMessage> write) =>
         rule.Nest(1, expression => expression.PutString(1, name).Nest(2, write));

@@ -15,6 +15,8 @@ namespace ControlPlane.Agent.Runtimes.Cri;
 /// </summary>
 internal sealed class OciRuntime : IHostRuntime
 {
+    public const string DefaultSocket = "/run/containerd/containerd.sock";
+
     // The maximum delay before a container exit or a log line is noticed.
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
@@ -44,7 +46,7 @@ internal sealed class OciRuntime : IHostRuntime
         HostNetworking network, TimeProvider time, long logSizeMaxBytes, HttpMessageInvoker registries)
     {
         (_data, _node, _network, _time) = (Path.GetFullPath(data), node, network, time);
-        _cri = new(socket ?? "/run/containerd/containerd.sock");
+        _cri = new(socket ?? DefaultSocket);
         _configs = new(_data);
         _sandboxes = new(_cri, _configs, _data);
         _runs = new(_cri, _configs, new(time, logSizeMaxBytes), time);
@@ -72,6 +74,11 @@ internal sealed class OciRuntime : IHostRuntime
         {
             directory.Create();
             var image = await _images.FindAsync(pod, container);
+            if (attempt == 0 && pod.Spec.HostNetwork != true)
+            {
+                await _network.Policies.WaitUntilKnownAsync(cancellationToken);
+            }
+
             var sandbox = await _sandboxes.EnsureAsync(pod, _network.PodCidr, cancellationToken);
             var network = _sandboxes.NetworkOf(pod) is not { } made ? null : _network.Connect(
                 pod, container, made, PodNetworks.LinkTo(made.Address), isFirst: container == 0 && attempt == 0);

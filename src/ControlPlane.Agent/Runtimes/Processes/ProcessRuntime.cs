@@ -92,7 +92,13 @@ internal sealed class ProcessRuntime : IHostRuntime
             directory.Create();
             report = WithMessage(report, pod, directory);
             var image = _images is null ? null : await _images.FindAsync(pod, container);
-            var network = _images?.RunsImages(pod) != true ? null : _network?.SetUpPod(
+            var networking = _images?.RunsImages(pod) == true ? _network : null;
+            if (attempt == 0 && networking?.HasOwnNetwork(pod) == true)
+            {
+                await networking.Policies.WaitUntilKnownAsync(cancellationToken);
+            }
+
+            var network = networking?.SetUpPod(
                 pod, container, directory.Network, isFirst: container == 0 && attempt == 0);
             var node = network is null ? _node() : _network!.AsSeenFrom(network, _node());
             var (environment, mounts) = await _dependencies.ResolveAsync(
@@ -405,7 +411,7 @@ internal sealed class ProcessRuntime : IHostRuntime
     private static bool IsLive(string stem) => FindLive(stem) is not null;
 
     /// <summary>Returns the PID of a run's shim, of either kind, or null if it has exited.</summary>
-    private static int? FindLive(string stem) =>
+    internal static int? FindLive(string stem) =>
         (Shim.ReadPid(stem) ?? ContainerRun.FindShim(stem)) is { } pid && Shim.BelongsTo(pid, stem) ? pid : null;
 
     /// <summary>Returns the file in which a run records its PID at start.</summary>

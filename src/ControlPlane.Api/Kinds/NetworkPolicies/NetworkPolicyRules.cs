@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.NetworkPolicies;
 
-/// <summary>NetworkPolicies are only stored, for network plug-ins. The server does not filter traffic.</summary>
+/// <summary>Defaults and validation of NetworkPolicies, which the agents enforce.</summary>
 internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
 {
     // Each rule list, and the field in its rules that lists the peers.
@@ -49,10 +49,6 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
             errors.NotSupported($"spec.policyTypes[{i}]", types[i], "Egress", "Ingress");
         }
     }
-
-    public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        warnings.Add("spec: NetworkPolicies are not enforced by this server; connections that this policy denies are"
-        + " still allowed");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), Cell.Selector(document.At("spec", "podSelector")), Cell.Age(document, now)];
