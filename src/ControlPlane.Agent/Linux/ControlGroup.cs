@@ -126,6 +126,9 @@ internal sealed class ControlGroup
             -1, FileSyscalls.NameOf(directory), isDirectory: true);
     }
 
+    /// <summary>Removes the parent of all containers' cgroups, unless another agent still has some in it.</summary>
+    public static void RemoveParent() => new ControlGroup("").Remove();
+
     // cgroup v1's "tasks" moves the calling thread without the global lock of "cgroup.procs", which takes milliseconds.
     private static string JoinFile(bool isV2) => isV2 ? "cgroup.procs" : "tasks";
 

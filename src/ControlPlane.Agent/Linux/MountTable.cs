@@ -53,7 +53,15 @@ internal static class MountTable
     public static bool Contains(string directory, string path) =>
         path == directory || path.StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);
 
-    private static string RealPath(string path)
+    /// <summary>Returns a mount point at or below a path, or null. Does not follow a symlink at the path.</summary>
+    public static string? FirstBelow(string path)
+    {
+        var real = Path.Combine(RealPath(Path.GetDirectoryName(path)!), Path.GetFileName(path));
+        return Read().Select(mount => mount.Path).FirstOrDefault(mount => Contains(real, mount));
+    }
+
+    /// <summary>Resolves the symlinks in an existing path.</summary>
+    public static string RealPath(string path)
     {
         var file = FileSyscalls.Open(path, FileSyscalls.PathOnly);
         if (file < 0) throw new IOException($"open {path}: {FileSyscalls.ErrorMessage(file)}");

@@ -56,23 +56,28 @@ internal sealed class HostFirewall
         lock (_lock)
         {
             _isClosed = true;
-            if (!_isOpen) return;
-            try
-            {
-                using var socket = NetlinkSocket.ForNetfilter();
-                if (NftablesQueries.Tables(socket).Any(NftablesRules.IsTableOfAgent)) return;
-                var own = AllowRules.SelectMany(opening => HandlesOf(socket, opening), (opening, handle) =>
-                    (opening.Chain, handle)).ToList();
-                if (own.Count == 0) return;
-                var batch = NftablesBatch.Changing(socket, Table);
-                foreach (var (chain, handle) in own) batch.RemoveRule(chain, handle);
-                batch.Commit();
-            }
-            catch (NetlinkException)
-            {
-                // The kernel lacks nf_tables, or another agent removed the rules concurrently.
-                return;
-            }
+            if (_isOpen) RemoveRules();
+        }
+    }
+
+    /// <summary>Removes the rules, whichever process added them, unless an agent has a table on this host.</summary>
+    public void RemoveRules()
+    {
+        try
+        {
+            using var socket = NetlinkSocket.ForNetfilter();
+            if (NftablesQueries.Tables(socket).Any(NftablesRules.IsTableOfAgent)) return;
+            var own = AllowRules.SelectMany(opening => HandlesOf(socket, opening), (opening, handle) =>
+                (opening.Chain, handle)).ToList();
+            if (own.Count == 0) return;
+            var batch = NftablesBatch.Changing(socket, Table);
+            foreach (var (chain, handle) in own) batch.RemoveRule(chain, handle);
+            batch.Commit();
+        }
+        catch (NetlinkException)
+        {
+            // The kernel lacks nf_tables, or another agent removed the rules concurrently.
+            return;
         }
     }
 

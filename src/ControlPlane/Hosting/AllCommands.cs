@@ -18,7 +18,8 @@ internal static class AllCommands
         return CommandTree.Create(terminal,
             DevCommand.Create(terminal), InitCommand.Create(), server, agent, DeployCommand.Create(terminal),
             ImageCommand.Create(terminal),
-            InstallCommand.Create(terminal, server, agent), PluginCommand.Create(terminal),
+            InstallCommand.Create(terminal, server, agent), UninstallCommand.Create(terminal, server, agent),
+            PluginCommand.Create(terminal),
             IngressProxyCommand.Create(terminal));
     }
 }

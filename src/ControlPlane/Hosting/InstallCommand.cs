@@ -48,7 +48,7 @@ internal static class InstallCommand
                 return ExitCode.Success;
             }
 
-            var path = Path.Combine(UnitDirectory, $"controlplane-{name}.service");
+            var path = UnitPathOf(name);
             try
             {
                 File.WriteAllText(path, unit);
@@ -65,6 +65,8 @@ internal static class InstallCommand
         });
         return command;
     }
+
+    public static string UnitPathOf(string what) => Path.Combine(UnitDirectory, $"controlplane-{what}.service");
 
     /// <summary>Returns the text of the unit file. Pure.</summary>
     /// <param name="directory">

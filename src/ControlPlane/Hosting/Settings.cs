@@ -18,16 +18,21 @@ internal sealed class Settings
     private Settings(ParseResult flags, string? file, JsonObject values) =>
         (_flags, _file, _values) = (flags, file, values);
 
+    /// <summary>Reads a setting's environment variable. Replace it to get the settings of another process.</summary>
+    public Func<Setting, string?> Variables { get; set; } = setting => setting.FromEnvironment;
+
+    /// <param name="directory">The base of a relative <c>--config</c> path, if not the working directory.</param>
     /// <exception cref="CommandException">
     /// The file is unreadable, is not a map, or has an unknown key. A misspelled setting must not be ignored.
     /// </exception>
-    public static Settings Read(ParseResult flags, SettingTable table)
+    public static Settings Read(ParseResult flags, SettingTable table, string directory = "")
     {
         if (flags.GetValue<string?>(SettingTable.ConfigFlag) is not { } file) return new(flags, null, []);
         JsonNode? document;
         try
         {
-            document = YamlDocuments.Read(File.ReadAllBytes(file), file).FirstOrDefault()?.Root;
+            var bytes = File.ReadAllBytes(Path.Combine(directory, file));
+            document = YamlDocuments.Read(bytes, file).FirstOrDefault()?.Root;
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ManifestException)
         {
@@ -56,7 +61,7 @@ internal sealed class Settings
         get
         {
             if (_flags.GetValue<string?>(setting.Flag) is { } flag) return flag;
-            if (setting.FromEnvironment is { } value) return value;
+            if (Variables(setting) is { Length: > 0 } value) return value;
             return _values[setting.Name] switch
             {
                 null => null,

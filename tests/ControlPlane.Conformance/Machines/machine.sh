@@ -23,7 +23,7 @@ os.execv(sys.argv[1], sys.argv[1:])'
 
 case $kind in
 usual) ;;
-firewall)
+firewall | installed)
   # The policies of Docker and ufw, and the one port that docs/guides/networking.md asks to open.
   iptables-nft -P FORWARD DROP
   iptables-nft -P INPUT DROP
@@ -53,4 +53,18 @@ containerd)
 END
   keep containerd env NO_PROXY='*' containerd --root "$folder.containerd" 2>&1 | grep --line-buffered level=fatal & ;;
 esac
+
+if [ $kind = installed ]; then
+  # Its own units and cgroup tree, and a systemctl that logs its calls and stops the agent.
+  for own in /run /etc/systemd/system; do mount -t tmpfs own $own; done
+  for root in /sys/fs/cgroup /sys/fs/cgroup/*; do
+    [ -f $root/cgroup.procs ] && [ ! -L $root ] || continue
+    mount --bind "$(mktemp -d $root/host-XXXXXX | tee -a "$folder.cgroups")" $root
+  done
+  mkdir -p /run/systemd/system /run/bin
+  "$@" --runtime auto --registries "docker.io=http://$registry" &
+  printf '#!/bin/sh\necho "$*" >> /run/calls; kill %s 2>&-; flock "%s" true\n' $! "$folder/lock" > /run/bin/systemctl
+  chmod +x /run/bin/systemctl
+  tail -f /dev/null
+fi
 keep agent "$@" --runtime "$runtime" --registries "docker.io=http://$registry"

@@ -14,6 +14,8 @@ namespace ControlPlane.Agent.Runtimes.Cri;
 /// </summary>
 internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string data)
 {
+    public const string FileName = "sandbox";
+
     /// <summary>Returns a pod's sandbox configuration, which CRI also requires for creating each container.</summary>
     public async Task<SandboxConfig> ConfigOfAsync(Pod pod, CancellationToken cancellationToken)
     {
@@ -62,6 +64,10 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         (await ListAsync(cancellationToken)).Where(item => !File.Exists(SandboxFileOf(item.Metadata.Uid))),
         cancellationToken, async (item, stop) => await RemoveAsync(item.Id, stop));
 
+    /// <summary>Removes all sandboxes of this agent, with their containers.</summary>
+    public async Task RemoveAllAsync(CancellationToken cancellationToken) => await Parallel.ForEachAsync(
+        await ListAsync(cancellationToken), cancellationToken, async (item, stop) => await RemoveAsync(item.Id, stop));
+
     private async Task<string> RunAsync(Pod pod, IPNetwork? range, CancellationToken cancellationToken)
     {
         // containerd generates its CNI configuration from the pod CIDR, unless it already has one.
@@ -86,5 +92,5 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
     private static string HandlerOf(Pod pod) =>
         RuntimeClassAdmission.HandlerOf(pod.Metadata, pod.Spec.RuntimeClassName);
 
-    private string SandboxFileOf(string uid) => Path.Combine(new PodDirectory(data, uid).Network, "sandbox");
+    private string SandboxFileOf(string uid) => Path.Combine(new PodDirectory(data, uid).Network, FileName);
 }
