@@ -86,6 +86,7 @@ public sealed class ImporterTests
 
     [Theory]
     [InlineData("{id: a, cmd: x, mem: '1,5'}", "mem: \"1,5\" must be a number")]
+    [InlineData("{id: a, cmd: x, portDefinitions: [{name: a=b}]}", "portDefinitions[0].name: \"a=b\" cannot be")]
     [InlineData("{id: a, cpus: 1}", "neither an image nor a command")]
     [InlineData("[{id: a/b, cmd: x}, {id: a-b, cmd: y}]", "already has a different Deployment a-b")]
     [InlineData("{name: a, command: x, schedule: R/soon/PT1H}", "the start \"soon\"")]
@@ -98,6 +99,11 @@ public sealed class ImporterTests
     [InlineData("{name: a, buildpacks: []}", "controlplane deploy")]
     public void An_error_names_its_cause(string input, string cause) =>
         Assert.Contains(cause, Assert.Single(Import(YamlDocuments.Read(input, "input")[0].Root).Errors));
+
+    [Fact]
+    public void A_no_break_space_draws_a_warning() => Assert.Contains(
+        Import(new JsonObject { ["id"] = "a", ["cmd"] = "sleep\u00a01" }).Warnings,
+        warning => warning.Contains("cmd: has a no-break space"));
 
     [Fact]
     public void A_directory_is_imported_with_its_override_env_and_mounted_files()

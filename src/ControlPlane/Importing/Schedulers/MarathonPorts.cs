@@ -27,6 +27,11 @@ internal sealed class MarathonPorts(ImportedPod pod, bool isHostNetwork)
         var host = Positive(fields?["hostPort"]) ?? (isRequired ? defined : null);
         var inner = isHostNetwork ? host : Positive(fields?["containerPort"]) ?? host;
         var (id, protocols) = (fields?["name"].Text, ProtocolsOf(fields?["protocol"]));
+        if (id.AsSpan().ContainsAnyExceptInRange(' ', '~') || id.AsSpan().Contains('='))
+        {
+            throw port["name"].Invalid("cannot be part of a variable's name; use ASCII letters, digits and dashes");
+        }
+
         var name = ImportedPod.PortNameFor(id ?? $"port{Count}");
         if (inner is null && protocols.Count > 1)
         {

@@ -49,7 +49,10 @@ internal sealed class SourceField
         {
             if (_node is JsonObject or JsonArray) throw Invalid("must be a single value");
             _isRead = true;
-            return field ??= _node?.ToString() is { } text ? Interpolate?.Invoke(this, text) ?? text : null;
+            if (field is not null || _node?.ToString() is not { } text) return field;
+            // Typical of a command that was copied from a web page, and invisible in an editor.
+            if (text.Contains('\u00A0')) Warn("has a no-break space (U+00A0), which is kept and separates no words");
+            return field = Interpolate?.Invoke(this, text) ?? text;
         }
     }
 
