@@ -61,6 +61,8 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
             "data: {ingress: 'false', load-balancer: 'false'}");
         await UntilAddressesAsync($"{Ingresses}/web");
         await UntilAddressesAsync($"{Services}/public");
+        var created = await _kubectl.RunAsync("create", "service", "loadbalancer", "late", "--tcp=81");
+        Assert.Contains("controlplane feature enable load-balancer", created.Error);
         foreach (var address in (string[])[Edge, $"{Edge}:8080", $"{Worker}:8080"]) await UntilGetAsync(address, null);
     }
 

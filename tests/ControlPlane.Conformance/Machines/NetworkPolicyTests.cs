@@ -184,13 +184,13 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
         var attempts = flows.Zip(sockets, (flow, socket) => (Flow: flow, Reply: flow.ConnectAsync(socket))).ToList();
         var allowed = Task.WhenAll(attempts.Where(one => _model.Allows(one.Flow)).Select(one => one.Reply));
 
-        // A drop is silent. It is assumed if no reply has come two polls after all the expected ones.
-        for (int poll = 0, quiet = 0; poll < 20 && quiet < 2; poll++)
+        // A drop is silent. It is assumed if the expected replies have come, and at least one polling interval is over.
+        var polls = 0;
+        await Eventually.BecomesAsync(() =>
         {
-            if (allowed.IsCompleted) quiet++;
             _endpoints.ForEach(endpoint => endpoint.Respond());
-            await Task.Delay(20, TestContext.Current.CancellationToken);
-        }
+            return Task.FromResult(++polls);
+        }, count => count >= (allowed.IsCompleted ? 2 : 3), JsonCluster.Timeout);
 
         var wrong = attempts.Where(one => one.Reply.IsCompletedSuccessfully != _model.Allows(one.Flow))
             .Select(one => $"should be {(_model.Allows(one.Flow) ? "allowed" : "denied")}: {one.Flow}").ToList();

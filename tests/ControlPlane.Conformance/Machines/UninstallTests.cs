@@ -42,7 +42,7 @@ public sealed class UninstallTests : IAsyncDisposable
         Assert.All(Traces, trace => Assert.DoesNotContain(trace, left));
         Assert.Contains("--dport 4789", left);
         Assert.Equal("disable --now controlplane-agent.service\ndaemon-reload\n", await OnHostAsync("cat /run/calls"));
-        Assert.Equal("kept\n", await OnHostAsync("cat pods/*/work/file"));
+        Assert.Equal("kept\n", await OnHostAsync("cat pods/*/*/file"));
         Assert.Contains("nginx\n", await _pool.OnAsync("machine-2", "cat /proc/[0-9]*/comm"));
         Assert.Contains("has no controlplane-server or controlplane-agent unit", await RunAsync("uninstall"));
 

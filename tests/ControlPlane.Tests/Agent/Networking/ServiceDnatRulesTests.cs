@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
-using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Nftables;
-using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 
@@ -100,15 +98,6 @@ public sealed class ServiceDnatRulesTests
         Assert.All(all.Targets, pod => Assert.InRange(clients.Count(one => all.TargetFor(one).Equals(pod)), 40, 90));
         Assert.All(clients.Where(client => !all.TargetFor(client).Equals(all.Targets[1])),
             client => Assert.Equal(all.TargetFor(client), fewer.TargetFor(client)));
-    }
-
-    [Fact]
-    public void A_missing_load_balancer_is_reported()
-    {
-        List<string> warnings = [];
-        KindTable.RulesOf(Service.Resource)
-            .Warn(new() { ["spec"] = new JsonObject { ["type"] = "LoadBalancer" } }, warnings);
-        Assert.Contains(warnings, warning => warning.Contains("load balancers") && warning.Contains("nodePort"));
     }
 
     private static IEnumerable<string> Texts(IEnumerable<Service> services, params EndpointSlice[] slices) =>
