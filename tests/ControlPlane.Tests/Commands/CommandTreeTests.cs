@@ -12,7 +12,7 @@ public sealed class CommandTreeTests
     [InlineData("aply -f x", "error: unknown command \"aply\"; did you mean \"apply\"?\nSee 'controlplane --help'.\n")]
     [InlineData("", "error: missing command; available commands: apply, get, describe, explain-pending, "
         + "plan, simulate, delete, logs, watch, workflow, import, "
-        + "dashboard, token, user, feature, member, move-leader, snapshot, completion, version\n"
+        + "dashboard, token, user, feature, keys, member, move-leader, snapshot, completion, version\n"
         + "See 'controlplane --help'.\n")]
     [InlineData("get pods --outptu json",
         "error: unknown option \"--outptu\"; did you mean \"--output\"?\nSee 'controlplane get --help'.\n")]
