@@ -26,6 +26,8 @@ public sealed partial class ManualTests
     public Task Imported_files_run_as_the_page_shows() => RunAsync("docs/guides/migrating.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "features")]
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
@@ -40,6 +42,8 @@ public sealed partial class ManualTests
     }
 
     [SlowFact(budgetSeconds: 120)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "features")]
     public Task The_registry_prints_what_the_page_shows()
     {
         Assert.SkipWhen(TestImage.FindBinary("skopeo") is null, "skopeo is not installed");

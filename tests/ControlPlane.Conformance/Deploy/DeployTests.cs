@@ -22,6 +22,8 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 300)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "features")]
     public async Task No_request_fails_across_good_and_broken_versions_and_the_loss_of_the_leader()
     {
         _pool.ServerCount = 3;

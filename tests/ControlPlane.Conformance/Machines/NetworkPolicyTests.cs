@@ -22,6 +22,8 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
     }
 
     [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "features")]
     public Task Connections_match_the_model_under_random_policies() => RunAsync("usual", seed: 1, rounds: 15);
 
     [SlowFact(budgetSeconds: 600)]
