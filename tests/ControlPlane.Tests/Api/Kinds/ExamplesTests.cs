@@ -44,8 +44,7 @@ public class ExamplesTests
 
             // The only expected warnings are those for kinds that are merely stored.
             rules.Warn(document, warnings);
-            var isOnlyStored = resource.Plural != "servicecidrs"
-                && (resource.Group == "networking.k8s.io" || rules is StoredKindRules);
+            var isOnlyStored = resource.Plural != "servicecidrs" && rules is StoredKindRules;
             Assert.True(warnings.Count == (isOnlyStored ? 1 : 0), string.Join('\n', warnings));
         }
     }

@@ -69,7 +69,7 @@ public sealed class UnreadResponseTests : IAsyncLifetime
     [InlineData("application/vnd.kubernetes.protobuf", "")]
     public async Task A_chunked_list_is_complete_in_every_format(string accept, string query)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, "/api/v1/configmaps" + query);
+        using var request = new HttpRequestMessage(HttpMethod.Get, "/api/v1/namespaces/default/configmaps" + query);
         request.Headers.TryAddWithoutValidation("Accept", accept);
         using var response = await _client.SendAsync(request);
         var bytes = await response.Content.ReadAsByteArrayAsync();
