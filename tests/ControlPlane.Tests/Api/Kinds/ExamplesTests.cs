@@ -42,9 +42,10 @@ public class ExamplesTests
                 document, new WriteContext(new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero), metadata["uid"]!.ToString(), "me"));
             Assert.Empty(ObjectValidation.Validate(document, null, resource, null).All);
 
-            // The only expected warnings are those for kinds that are merely stored.
+            // The only expected warnings are those for kinds that are merely stored, and for nginx's IngressClass.
             rules.Warn(document, warnings);
-            var isOnlyStored = resource.Plural != "servicecidrs" && rules is StoredKindRules;
+            var isOnlyStored = resource.Plural == "ingressclasses"
+                || (resource.Plural != "servicecidrs" && rules is StoredKindRules);
             Assert.True(warnings.Count == (isOnlyStored ? 1 : 0), string.Join('\n', warnings));
         }
     }
