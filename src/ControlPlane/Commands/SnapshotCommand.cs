@@ -100,8 +100,9 @@ internal static class SnapshotCommand
     /// <param name="restoreFiles">Adds keys and blobs once the snapshot is verified, except in a dry run.</param>
     public static void Restore(string file, RestoreTarget target, Terminal terminal, Action? restoreFiles = null)
     {
-        // It lists the old servers, to which agents and pods would keep connecting. The new ones recreate it.
-        var servers = ObjectKeys.Of(Endpoints.Resource, "default", "kubernetes");
+        // A backup is restored without the old servers' addresses, to which agents and pods would keep connecting.
+        // `snapshot restore` keeps every object, and derives the same cluster ID as the releases.
+        var servers = restoreFiles is null ? null : ObjectKeys.Of(Endpoints.Resource, "default", "kubernetes");
         var plan = Read(file, path => RestorePlan.Of(path, target.Name, target.Members, target.Token, servers));
         Print(plan.Source, terminal);
         terminal.Out.WriteLine();
