@@ -88,9 +88,11 @@ public sealed partial class ManualTests
         prepare?.Invoke(scratch, environment);
 
         // The default ports may be in use.
+        var ingress = steps[0].Command.StartsWith("controlplane dev")
+            ? $"--ingress-listen 127.0.0.1:{ports[0]} --ingress-tls-listen 127.0.0.1:{ports[1]}"
+            : "";
         await using var dev = BinaryProcess.Start("bash", scratch.DirectoryPath, environment,
-            ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 "
-                + $"--ingress-listen 127.0.0.1:{ports[0]} --ingress-tls-listen 127.0.0.1:{ports[1]}"]);
+            ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 {ingress}"]);
         await dev.WaitForLineAsync("Dashboard: ", Deadline);
         AssertPrints(steps[0].Command, steps[0].Output, dev.Output);
 
