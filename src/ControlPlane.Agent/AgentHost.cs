@@ -342,6 +342,7 @@ public sealed class AgentHost : IAsyncDisposable
         WhenRegistered = _nodeStatus.WhenRegistered,
         OnHeartbeatAck = _nodeStatus.OnHeartbeatAck,
         ConnectAsync = options.ConnectStreamAsync,
+        Status = new(options.DataDirectory, options.Client, options.Time),
         Time = options.Time,
         Random = options.Random,
         Logger = options.Logger,

@@ -36,6 +36,9 @@ public sealed record MemberStatus(MemberId Id, string Name, string PeerAddress, 
     /// <summary>The time of the last message from that member if it is unreachable. Null if it is reachable.</summary>
     public DateTimeOffset? UnreachableSince { get; init; }
 
+    /// <summary>Whether the member has recently reported that it cannot write its log for lack of space.</summary>
+    public bool IsDiskFull { get; init; }
+
     /// <summary>False if the member was added but has never connected.</summary>
     public bool HasStarted { get; init; } = true;
 

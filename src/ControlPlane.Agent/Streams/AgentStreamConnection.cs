@@ -69,7 +69,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             {
                 using var socket = await (_settings.ConnectAsync
                     ?? AgentStreams.ConnectAnonymouslyAsync)(_address, cancellationToken);
-                await using var session = new Session(socket, _logs, _meter, _onSettings, ServeSessionAsync);
+                await using var session =
+                    new Session(socket, _logs, _meter, _onSettings, ServeSessionAsync, _settings.Status);
                 openedAt = _settings.Time.GetTimestamp();
                 foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
                 {
@@ -163,7 +164,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
 
     /// <summary>One connected socket and its active requests.</summary>
     private sealed class Session(WebSocket socket, LogHandler logs, IUsageMeter meter, Action<AgentSettings> onSettings,
-        Func<string, Task> serveSession) : IAsyncDisposable
+        Func<string, Task> serveSession, AgentStatusReader status) : IAsyncDisposable
     {
         private readonly SemaphoreSlim _sending = new(1, 1);
         private readonly CancellationTokenSource _ending = new();
@@ -287,8 +288,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
 
         private async Task<AgentRefusal?> SendUsageAsync(UsageRequest request, CancellationToken cancellationToken)
         {
+            var agent = request.IncludesAgent ? await status.ReadAsync(request.ProbesPeers, cancellationToken) : null;
             var report = JsonSerializer.SerializeToUtf8Bytes(
-                meter.Read(request.Node), UsageReportJson.Default.UsageReport);
+                meter.Read(request.Node) with { Agent = agent }, UsageReportJson.Default.UsageReport);
             for (var start = 0; start < report.Length; start += ChunkSizeBytes)
             {
                 var size = Math.Min(ChunkSizeBytes, report.Length - start);

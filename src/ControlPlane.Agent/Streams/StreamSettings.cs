@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
+using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 using Microsoft.Extensions.Logging;
@@ -26,6 +27,8 @@ internal sealed record StreamSettings
 
     /// <summary>Called with each heartbeat response, on any thread.</summary>
     public required Action<BeatAnswer> OnHeartbeatAck { get; init; }
+
+    public required AgentStatusReader Status { get; init; }
 
     public required TimeProvider Time { get; init; }
 

@@ -75,7 +75,14 @@ public sealed record StreamReference(int Id);
 
 /// <summary>A request for resource metrics.</summary>
 /// <param name="Node">The node, or null for all of the agent's nodes.</param>
-public sealed record UsageRequest(int Id, string? Node);
+public sealed record UsageRequest(int Id, string? Node)
+{
+    /// <summary>Whether to include <see cref="UsageReport.Agent"/>.</summary>
+    public bool IncludesAgent { get; init; }
+
+    /// <summary>Whether that should include <see cref="AgentStatus.Peers"/>, which can take two seconds.</summary>
+    public bool ProbesPeers { get; init; }
+}
 
 /// <summary>The end of a request's stream.</summary>
 /// <param name="Status">The error, or null on success.</param>

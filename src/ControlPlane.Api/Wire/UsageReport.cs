@@ -6,7 +6,12 @@ namespace ControlPlane.Api.Wire;
 /// The resource usage of nodes and pods. An agent sends it in response to a <see cref="UsageRequest"/>, as JSON in
 /// binary frames.
 /// </summary>
-public sealed record UsageReport(IReadOnlyList<NodeUsage> Nodes, IReadOnlyList<PodUsage> Pods);
+public sealed record UsageReport(IReadOnlyList<NodeUsage> Nodes, IReadOnlyList<PodUsage> Pods)
+{
+    /// <summary>Null unless it was requested, and from older agents.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public AgentStatus? Agent { get; init; }
+}
 
 /// <summary>The usage of the whole host, including processes outside pods.</summary>
 public sealed record NodeUsage(string Name, ResourceUsage Usage);

@@ -57,9 +57,9 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         SendRequestAsync(id => new() { OpenLog = request with { Id = id } }, cancellationToken);
 
     /// <summary>Requests a <see cref="UsageReport"/> from the agent.</summary>
-    /// <param name="node">Null for all of the agent's nodes.</param>
-    public Task<AgentResponse> RequestUsageAsync(string? node, CancellationToken cancellationToken) =>
-        SendRequestAsync(id => new() { ReadUsage = new(id, node) }, cancellationToken);
+    /// <param name="request">Its ID is replaced.</param>
+    public Task<AgentResponse> RequestUsageAsync(UsageRequest request, CancellationToken cancellationToken) =>
+        SendRequestAsync(id => new() { ReadUsage = request with { Id = id } }, cancellationToken);
 
     /// <summary>Asks the agent to open a <see cref="PodSession"/> with this server.</summary>
     public Task DialSessionAsync(string key, CancellationToken cancellationToken) =>

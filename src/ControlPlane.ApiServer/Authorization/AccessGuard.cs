@@ -19,10 +19,15 @@ internal sealed class AccessGuard(IAuthorizer authorizer, TimeProvider time, Act
     /// <summary>The 403 for the permission that was withdrawn, or null.</summary>
     public ApiException? Denial => _denial;
 
+    /// <summary>Called with the first result of each check: the denial, or null.</summary>
+    public Action<Caller, AccessRequest, ApiStatus?>? OnChecked { get; init; }
+
     /// <exception cref="ApiException">The request is denied.</exception>
     public void Require(Caller caller, in AccessRequest request)
     {
-        authorizer.Require(caller, request);
+        var denial = authorizer.Allows(caller, request) ? null : Denials.Of(caller, request);
+        OnChecked?.Invoke(caller, request, denial?.Status);
+        if (denial is not null) throw denial;
         // Built-in permissions cannot be withdrawn, so the streams of administrators and agents need no timer.
         if (caller.IsIn(Caller.Masters) || (!request.IsResource && ServerRoutes.Find(request) is not null)
             || BuiltInGrants.For(caller, request.Namespace).Allow(request))

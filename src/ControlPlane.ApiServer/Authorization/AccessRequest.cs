@@ -16,6 +16,9 @@ public readonly record struct AccessRequest(
 {
     public bool IsResource { get; private init; } = true;
 
+    /// <summary>The API version, for the audit log. Set only by <see cref="For"/>.</summary>
+    internal string Version { get; private init; } = "v1";
+
     /// <summary>The resource as a rule names it, such as <c>pods</c> or <c>pods/log</c>.</summary>
     public string ResourcePath => Subresource is null ? Resource : $"{Resource}/{Subresource}";
 
@@ -27,6 +30,9 @@ public readonly record struct AccessRequest(
         string verb, ResourceDescriptor resource, string? @namespace, string? name = null, string? subresource = null)
     {
         var scope = resource.IsNamespaced ? @namespace : resource is { Plural: "namespaces", Group: "" } ? name : null;
-        return new(verb, resource.Group, resource.Plural, subresource, scope is "" ? null : scope, name, "");
+        return new(verb, resource.Group, resource.Plural, subresource, scope is "" ? null : scope, name, "")
+        {
+            Version = resource.Kind.Version,
+        };
     }
 }

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
@@ -131,7 +132,7 @@ public sealed class InProcessClient : IResourceClient
         WriteQuery query,
         CancellationToken cancellationToken) =>
         RunAsync(AccessRequest.For("create", resource, @namespace), () => _pipeline.CreateAsync(
-            resource, @namespace, () => Parse(json), RequestOf(query), cancellationToken));
+            resource, @namespace, () => Parse(json), RequestOf(query), cancellationToken), json);
 
     public Task<ResourceObject> UpdateAsync(
         ResourceKey key,
@@ -140,7 +141,7 @@ public sealed class InProcessClient : IResourceClient
         WriteQuery query,
         CancellationToken cancellationToken) =>
         RunAsync(AccessTo("update", key, subresource), () => _pipeline.UpdateAsync(
-            key, subresource, () => Parse(json), RequestOf(query), cancellationToken));
+            key, subresource, () => Parse(json), RequestOf(query), cancellationToken), json);
 
     public Task<ResourceObject> PatchAsync(
         ResourceKey key,
@@ -150,7 +151,8 @@ public sealed class InProcessClient : IResourceClient
         WriteQuery query,
         CancellationToken cancellationToken) =>
         RunAsync(AccessTo("patch", key, subresource), () => _pipeline.PatchAsync(
-            key, subresource, kind, DocumentReader.ParsePatch(patch.Span), RequestOf(query), cancellationToken));
+            key, subresource, kind, DocumentReader.ParsePatch(patch.Span), RequestOf(query), cancellationToken),
+            patch);
 
     public Task<ResourceObject> DeleteAsync(
         ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) =>
@@ -171,9 +173,19 @@ public sealed class InProcessClient : IResourceClient
             return true;
         });
 
-    public Task<IReadOnlyList<ApiStatus?>> BindAsync(
-        IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
-        RunAsync(Bind, () => _pipeline.BindAsync(bindings, RequestOf(WriteQuery.Default), cancellationToken));
+    public async Task<IReadOnlyList<ApiStatus?>> BindAsync(
+        IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken)
+    {
+        var outcomes = await RunAsync(
+            Bind, () => _pipeline.BindAsync(bindings, RequestOf(WriteQuery.Default), cancellationToken));
+        for (var i = 0; _pipeline.Audit is not null && i < bindings.Count; i++)
+        {
+            Audit(Bind with { Namespace = bindings[i].Namespace, Name = bindings[i].Name })
+                ?.Annotate("controlplane.dev/node", bindings[i].NodeName).Complete(201, outcomes[i]);
+        }
+
+        return outcomes;
+    }
 
     public Task<ResourceObject> RespondToOfferAsync(
         ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
@@ -194,17 +206,32 @@ public sealed class InProcessClient : IResourceClient
     private static AccessRequest AccessTo(string verb, ResourceKey key, string? subresource = null) =>
         AccessRequest.For(verb, key.Resource, key.Namespace, key.Name, subresource);
 
+    // The server's own tasks may have inherited the origin of a request that started them.
+    private AuditRecord? Audit(AccessRequest access) => _pipeline.Audit?.Begin(_caller, access,
+        (ReferenceEquals(_caller, Caller.Server) ? null : AuditOrigin.Current) ?? AuditOrigin.InProcess);
+
     // Authorizes the call and maps store exceptions to API errors, so that this client fails like the HTTP client.
-    private async Task<T> RunAsync<T>(AccessRequest access, Func<Task<T>> call)
+    private async Task<T> RunAsync<T>(AccessRequest access, Func<Task<T>> call, ReadOnlyMemory<byte> body = default)
     {
-        _pipeline.Authorizer.Require(_caller, access);
+        var record = Audit(access)?.SetDecision(false);
         try
         {
-            return await call();
+            _pipeline.Authorizer.Require(_caller, access);
+            record?.SetDecision(true).SetRequest(body.Span);
+            var result = await call();
+            if (result is ResourceObject one) record?.SetResponse(one.Json.Span);
+            record?.Complete(access.Verb == "create" ? 201 : 200);
+            return result;
         }
         catch (StoreUnavailableException exception)
         {
+            record?.Complete(503);
             throw ApiErrors.ServiceUnavailable(exception.Message, exception);
+        }
+        catch (Exception exception) when (record is not null)
+        {
+            record.Complete(500, (exception as ApiException)?.Status);
+            throw;
         }
     }
 

@@ -30,8 +30,17 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
     }
 
     /// <exception cref="ApiException">403 if the request is denied, or 401 if the caller is also anonymous.</exception>
-    public void Authorize(RequestInfo info, Caller caller, AccessGuard? guard) =>
+    public void Authorize(RequestInfo info, Caller caller, AccessGuard? guard)
+    {
+        // A kubelet's own port needs only nodes/metrics. Agents have no port, so the proxy accepts that too.
+        if (IsNodeMetrics(info) && authorizer.Allows(caller, info.Access with { Subresource = "metrics" })) return;
         Require(caller, info.Path == PodReports.Path ? ReportEndpoint.Access : info.Access, guard);
+    }
+
+    // A name with a colon selects another port of the node.
+    private static bool IsNodeMetrics(RequestInfo info) =>
+        info is { Subresource: "proxy", Verb: "get", Name: { } node } && !node.Contains(':')
+        && info.Path.StartsWith($"/api/v1/nodes/{node}/proxy/metrics", StringComparison.Ordinal);
 
     private void Require(Caller caller, in AccessRequest request, AccessGuard? guard)
     {

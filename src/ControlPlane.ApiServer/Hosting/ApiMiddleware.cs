@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Http;
@@ -12,8 +14,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.ApiServer.Hosting;
 
 /// <summary>
-/// Runs the stages of every request in order: authenticate, impersonate, authorize, limit, route. The only place where
-/// exceptions are converted to responses.
+/// Runs the stages of every request in order: authenticate, impersonate, audit, authorize, limit, route. The only
+/// place where exceptions are converted to responses.
 /// </summary>
 internal sealed partial class ApiMiddleware(
     CorsPolicy origins,
@@ -22,48 +24,62 @@ internal sealed partial class ApiMiddleware(
     RequestLimits limits,
     RequestRouter router,
     ResponseWriter responses,
-    RequestCounters counters,
+    RequestTelemetry telemetry,
+    AuditLog? audit,
     ILogger logger)
 {
     /// <param name="next">Serves the live streams and the agent streams.</param>
     public async Task InvokeAsync(HttpContext http, RequestDelegate next)
     {
-        var verb = http.Request.Method;
+        var (started, info, caller) = (Stopwatch.GetTimestamp(), RequestInfo.Of(http.Request), Caller.Anonymous);
+        AuditRecord? record = null;
+        Activity? span = null;
+        ApiStatus? error = null;
         try
         {
             if (origins.TryHandlePreflight(http)) return;
-            var info = RequestInfo.Of(http.Request);
-            if (info.IsResource) verb = info.Verb;
-            var caller = await authenticator.AuthenticateAsync(http, info.IsLongRunning);
+            var authenticated = caller = await authenticator.AuthenticateAsync(http, info.IsLongRunning);
             await using var guard = authorization.GuardFor(http, info);
             caller = authorization.Impersonate(http, info, caller, guard);
             http.SetCaller(caller);
+            if (!ReferenceEquals(caller, authenticated)) http.Items[AuditOrigin.ImpersonatorItem] = authenticated;
+            record = BeginAudit(http, info, caller)?.SetDecision(false);
             authorization.Authorize(info, caller, guard);
+            record?.SetDecision(true);
+            span = RequestTelemetry.StartSpan(http, info, caller);
             if (!IsLimited(info)) await router.RouteAsync(http, info, caller, next);
             else await limits.ServeAsync(http, caller, () => router.RouteAsync(http, info, caller, next));
         }
         catch (Exception exception)
         {
-            await WriteErrorAsync(http, exception);
+            // Authentication or impersonation may have failed before the record began.
+            record ??= BeginAudit(http, info, caller);
+            error = await WriteErrorAsync(http, exception);
         }
         finally
         {
-            counters.Count(verb, http.Response.StatusCode);
+            var (code, duration) = (http.Response.StatusCode, Stopwatch.GetElapsedTime(started));
+            record?.Complete(code, error);
+            LogRequest(logger, info.Verb, http.Request.Path, caller.Name, code, duration.TotalMilliseconds);
+            telemetry.Complete(http, info, duration, span);
         }
     }
+
+    private AuditRecord? BeginAudit(HttpContext http, RequestInfo info, Caller caller) =>
+        audit?.Begin(http, caller, info.Access, null, info.IsLongRunning, info.Version);
 
     // Streams, health checks, metrics and cluster administration bypass the concurrency limit and the request timeout.
     private static bool IsLimited(RequestInfo info) => !info.IsLongRunning
         && (info.IsResource || info.Path == PodReports.Path || !ServerEndpoint.Serves(info.Path));
 
-    private async Task WriteErrorAsync(HttpContext http, Exception exception)
+    private async Task<ApiStatus?> WriteErrorAsync(HttpContext http, Exception exception)
     {
         if (exception is ConnectionResetException or ConnectionAbortedException
             || (exception is OperationCanceledException && http.RequestAborted.IsCancellationRequested))
         {
             // The client disconnected. 499 is only recorded in metrics.
             if (!http.Response.HasStarted) http.Response.StatusCode = 499;
-            return;
+            return null;
         }
 
         var status = exception switch
@@ -84,10 +100,11 @@ internal sealed partial class ApiMiddleware(
         {
             // The response has started, so aborting the connection is the only way to signal that it is incomplete.
             http.Abort();
-            return;
+            return status;
         }
 
         await responses.WriteAsync(http, status);
+        return status;
     }
 
     private ApiStatus Unexpected(HttpContext http, Exception exception)
@@ -96,6 +113,10 @@ internal sealed partial class ApiMiddleware(
         return ApiErrors.Internal("an error on the server has prevented the request from succeeding; the server's log"
             + $" has it under {http.TraceIdentifier}").Status;
     }
+
+    [LoggerMessage(Level = LogLevel.Debug, Message = "{Verb} {Path} by {User}: {Code} in {Milliseconds:0.0} ms")]
+    private static partial void LogRequest(
+        ILogger logger, string verb, PathString path, string user, int code, double milliseconds);
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Method} {Path} failed unexpectedly (request {Request})")]
     private static partial void LogUnexpected(

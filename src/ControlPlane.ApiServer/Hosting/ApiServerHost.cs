@@ -1,11 +1,14 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Aggregation;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Backends;
@@ -22,6 +25,8 @@ using ControlPlane.ApiServer.Oidc;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Proxying;
 using ControlPlane.ApiServer.Sessions;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.ApiServer.Usage;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Builder;
@@ -83,6 +88,12 @@ public sealed class ApiServerHost : IAsyncDisposable
         (Images, _imageSync) = (images, images?.RunAsync(stopping.Token) ?? Task.CompletedTask);
     }
 
+    /// <summary>The page at <c>/metrics</c>, to which the process can add its own.</summary>
+    public required MetricsPage Metrics { get; init; }
+
+    /// <summary>See <see cref="ApiServerOptions.Audit"/>.</summary>
+    public AuditLog? Audit => _pipeline.Audit;
+
     public TokenIssuer Tokens { get; }
 
     /// <summary>Null without <see cref="ApiServerOptions.Images"/>.</summary>
@@ -134,7 +145,9 @@ public sealed class ApiServerHost : IAsyncDisposable
         // Initializing the kinds and Kestrel takes about equally long, so do both in parallel.
         var preparing = Task.Run(() => PreparePipeline(options, store), cancellationToken);
         var app = Build(options, preparing, logging, stopping.Token);
+        var metrics = new MetricsPage("ControlPlane.Wal", "ControlPlane.Controllers");
         var pipeline = await preparing;
+        metrics.AddPipeline(pipeline);
         try
         {
             // Assigned once the server is listening; only requests read it.
@@ -153,7 +166,7 @@ public sealed class ApiServerHost : IAsyncDisposable
                 pipeline, options.FrontProxy, options.AuthorityPem, logging.CreateLogger<Aggregator>(), stopping.Token);
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
-                identities, aggregator, stopping.Token);
+                identities, aggregator, metrics, stopping.Token);
             app.UseWebSockets(
                 new WebSocketOptions
                 {
@@ -184,13 +197,15 @@ public sealed class ApiServerHost : IAsyncDisposable
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
                 app, pipeline, stopping, RunBootstrapAsync(bootstrap, stopping.Token), logs, sessions, identities,
-                aggregator, addresses, images);
+                aggregator, addresses, images)
+            { Metrics = metrics };
         }
         catch
         {
             // Clean up after a failed start, for example when the port is in use.
             await app.DisposeAsync();
             await pipeline.DisposeAsync();
+            metrics.Dispose();
             stopping.Dispose();
             throw;
         }
@@ -214,22 +229,40 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// </summary>
     public string? WriterOf(long revision) => _pipeline.Writers.Find(revision);
 
+    /// <summary>Reads an object from this server's possibly stale state, without a quorum.</summary>
+    public JsonObject? FindLocally(ResourceKey key) =>
+        _pipeline.Context.Store.Latest.Find(key.Resource, key.Namespace, key.Name) is { } record
+            ? StoredObjects.ToDocument(record) : null;
+
     /// <summary>Returns the user of a bearer token that was presented to another listener.</summary>
     /// <exception cref="Api.Errors.ApiException">401 if the API would reject it.</exception>
     public async Task<Caller> AuthenticateAsync(string token, CancellationToken cancellationToken) =>
         Authenticator.RequireAudience(await _authenticator.VerifyAsync(token.AsMemory(), cancellationToken)).Caller;
 
     /// <summary>
-    /// Runs a command with a TTY in a pod, for a <c>v5.channel.k8s.io</c> client. It is authorized and admitted like
-    /// <c>kubectl exec</c>.
+    /// Runs a command with a TTY in a pod, for a <c>v5.channel.k8s.io</c> client. It is authorized, admitted
+    /// and audited like <c>kubectl exec</c>.
     /// </summary>
     public async Task RunTerminalAsync(Caller caller, ResourceKey pod, string container, ImmutableArray<string> command,
         WebSocket client, CancellationToken cancellationToken)
     {
-        Authorizer.Require(caller, AccessRequest.For("create", pod.Resource, pod.Namespace, pod.Name, "exec"));
-        await _pipeline.AdmitConnectAsync(
-            pod, "exec", ConnectOptions.OfTerminal(container, command), caller, cancellationToken);
-        await _exec.RunTerminalAsync(pod, container, command, client, cancellationToken);
+        var access = AccessRequest.For("create", pod.Resource, pod.Namespace, pod.Name, "exec");
+        var record = Audit?.Begin(caller, access, AuditOrigin.Current ?? AuditOrigin.InProcess)
+            ?.Annotate("controlplane.dev/command", string.Join(' ', command));
+        try
+        {
+            Authorizer.Require(caller, access);
+            await _pipeline.AdmitConnectAsync(
+                pod, "exec", ConnectOptions.OfTerminal(container, command), caller, cancellationToken);
+            record?.Write(AuditStage.ResponseStarted, 101);
+            await _exec.RunTerminalAsync(pod, container, command, client, cancellationToken);
+            record?.Complete(101);
+        }
+        catch (Exception error) when (record is not null)
+        {
+            record.Complete(101, (error as ApiException)?.Status);
+            throw;
+        }
     }
 
     /// <summary>Closes watches and streams, drains other requests for a limited time, and stops listening.</summary>
@@ -249,6 +282,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         await _app.DisposeAsync();
         await _pipeline.DisposeAsync();
         Oidc?.Dispose();
+        Metrics.Dispose();
         _stopping.Dispose();
     }
 
@@ -257,7 +291,10 @@ public sealed class ApiServerHost : IAsyncDisposable
     private static ApiPipeline PreparePipeline(ApiServerOptions options, IReplicatedStore store)
     {
         var logger = (options.Logging ?? NullLoggerFactory.Instance).CreateLogger<ApiPipeline>();
-        var pipeline = new ApiPipeline(store, options.Registry, options.Time, options.Ids, options.NodeLoss, logger);
+        var pipeline = new ApiPipeline(store, options.Registry, options.Time, options.Ids, options.NodeLoss, logger)
+        {
+            Audit = options.Audit,
+        };
         _ = KindTable.RulesOf(Namespace.Resource);
         return pipeline;
     }
@@ -328,12 +365,12 @@ public sealed class ApiServerHost : IAsyncDisposable
         AgentSessions sessions,
         IdentityServices identities,
         Aggregator aggregator,
+        MetricsPage metrics,
         CancellationToken stopping)
     {
         var responses = new ResponseWriter(options.Yaml, options.Time);
         var limits = new RequestLimits(
             options.RequestDurationMax, options.ReadCountMax, options.WriteCountMax, options.Time);
-        var counters = new RequestCounters();
         var usage = new UsageReader(pipeline, agents);
         foreach (var kind in UsageReader.Kinds(options.Registry)) pipeline.Computed[kind] = usage.ListAsync;
         var bodies = new RequestBody(options.Yaml, limits);
@@ -375,7 +412,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new ReportEndpoint(pipeline, bodies),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
-                options, store, pipeline.Feeds, bootstrap, counters,
+                options, store, pipeline.Feeds, bootstrap, metrics,
                 new MemberEndpoint(store, store as IMemberOperations),
                 options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null,
                 new IssuerEndpoint(pipeline, identities.Issuer, address),
@@ -387,7 +424,8 @@ public sealed class ApiServerHost : IAsyncDisposable
             limits,
             router,
             responses,
-            counters,
+            new RequestTelemetry(metrics, options.Registry),
+            options.Audit,
             logging.CreateLogger<ApiMiddleware>());
     }
 

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Formats;
@@ -113,6 +114,9 @@ public sealed record ApiServerOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     public IdSource Ids { get; init; } = new();
+
+    /// <summary>Null disables the audit log.</summary>
+    public AuditLog? Audit { get; init; }
 
     /// <summary>Null disables logging.</summary>
     public ILoggerFactory? Logging { get; init; }

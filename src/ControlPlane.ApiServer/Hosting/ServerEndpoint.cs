@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
@@ -6,6 +5,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Identities;
+using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.ApiServer.Watches;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
@@ -18,7 +18,7 @@ internal sealed class ServerEndpoint(
     IReplicatedStore store,
     WatchFeeds feeds,
     Bootstrap bootstrap,
-    RequestCounters counters,
+    MetricsPage metrics,
     MemberEndpoint members,
     JoinEndpoint? joining,
     IssuerEndpoint issuer,
@@ -45,7 +45,7 @@ internal sealed class ServerEndpoint(
                 return true;
             case "/metrics" when slash < 0:
                 http.Request.RequireGet();
-                await WriteAsync(http, 200, Metrics(), "text/plain; version=0.0.4; charset=utf-8");
+                await metrics.ServeAsync(http);
                 return true;
             case "/cacerts" when slash < 0 && options.AuthorityPem is { } pem:
                 http.Request.RequireGet();
@@ -82,6 +82,7 @@ internal sealed class ServerEndpoint(
             "watch-feeds", feeds.Completion.IsCompleted ? "the watch dispatcher has stopped" : null)];
         if (name != "livez")
         {
+            checks.Add(new Check("disk", store.IsDiskFull() ? "the disk is full; free space on it" : null));
             checks.Add(new Check("store", await CheckStoreAsync(http.RequestAborted)));
             checks.Add(new Check("bootstrap", bootstrap.IsDone ? null : "the system namespaces do not exist yet"));
             checks.Add(new Check("shutdown", stopping.IsCancellationRequested ? "the server is stopping" : null));
@@ -128,40 +129,6 @@ internal sealed class ServerEndpoint(
             return $"no quorum responded within {HealthTimeout.TotalSeconds} s";
         }
     }
-
-    private string Metrics()
-    {
-        var text = new StringBuilder();
-        Describe(text, "controlplane_requests_total", "counter", "Requests by verb and status code.");
-        foreach (var (verb, code, count) in counters.All)
-        {
-            text.Append(
-                CultureInfo.InvariantCulture,
-                $"controlplane_requests_total{{verb=\"{verb}\",code=\"{code}\"}} {count}\n");
-        }
-
-        var view = store.Latest;
-        var leadership = store.Leadership;
-        Gauge(text, "controlplane_store_revision", "The newest revision applied on this member.", view.Revision.Value);
-        Gauge(
-            text, "controlplane_store_history_floor", "History up to this revision is compacted.", view.Floor.Value);
-        Gauge(text, "controlplane_watch_revision", "The newest revision dispatched to watchers.", feeds.Processed);
-        Gauge(text, "controlplane_watchers", "Open watches of every kind.", feeds.CursorCount);
-        Gauge(text, "controlplane_raft_term", "The current Raft term of this member.", leadership.Term);
-        Gauge(text, "controlplane_raft_is_leader", "1 on the leader.", leadership.IsLeader ? 1 : 0);
-        Gauge(text, "controlplane_raft_has_leader", "1 while a leader is known.", leadership.Leader is null ? 0 : 1);
-        Gauge(text, "process_resident_memory_bytes", "Resident memory.", Environment.WorkingSet);
-        return text.ToString();
-    }
-
-    private static void Gauge(StringBuilder text, string name, string help, long value)
-    {
-        Describe(text, name, "gauge", help);
-        text.Append(CultureInfo.InvariantCulture, $"{name} {value}\n");
-    }
-
-    private static void Describe(StringBuilder text, string name, string type, string help) =>
-        text.Append($"# HELP {name} {help}\n# TYPE {name} {type}\n");
 
     private static async Task WriteAsync(HttpContext http, int code, string text, string contentType)
     {

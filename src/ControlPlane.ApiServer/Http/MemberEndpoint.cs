@@ -112,6 +112,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
             document["unreachableSince"] = Timestamps.Format(since);
         }
 
+        if (member.IsDiskFull) document["diskFull"] = true;
         if (member.MatchIndex is { } match) document["matchIndex"] = match;
         if (member.VersionLevel is { } level) document["versionLevel"] = level;
         return document;

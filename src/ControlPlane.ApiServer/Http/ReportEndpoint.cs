@@ -1,9 +1,11 @@
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
@@ -33,8 +35,20 @@ internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
 
         Write[] writes = [.. reports.EnumerateArray().Select((report, index) => Read(report, index, caller))];
         await pipeline.Context.ExecuteAsync(writes, http.RequestAborted);
+        if (pipeline.Audit is { } audit) Audit(audit, AuditOrigin.Of(http, "pod-reports"), caller, reports, writes);
         var stored = new JsonArray([.. writes.Select(write => (JsonNode)(write.Rejection is null))]);
         await SmallBody.RespondAsync(http, new() { ["stored"] = stored });
+    }
+
+    // Logs each report as the patch that a kubelet would have sent.
+    private static void Audit(AuditLog audit, AuditOrigin origin, Caller caller, JsonElement reports, Write[] writes)
+    {
+        foreach (var (report, write) in reports.EnumerateArray().Zip(writes))
+        {
+            var access = Access with { Namespace = report.TextOrNull("namespace"), Name = report.TextOrNull("name") };
+            audit.Begin(caller, access, origin)?.SetRequest(JsonMarshal.GetRawUtf8Value(report.GetProperty("patch")))
+                .Complete(200, write.Rejection?.Status);
+        }
     }
 
     private PodReport Read(JsonElement report, int index, Caller caller) =>

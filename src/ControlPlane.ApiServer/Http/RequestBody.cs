@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Limits;
 using Microsoft.AspNetCore.Http;
@@ -124,9 +125,9 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
 
             if (memorySeat is not null) cpuSeat = await limits.AcquireCpuSeatAsync(request.HttpContext);
             var duplicates = new List<string>();
-            var body = new Body<T>(
-                parse(buffer.WrittenMemory, duplicates), () => parse(buffer.WrittenMemory, []), duplicates, memorySeat,
-                cpuSeat);
+            var content = parse(buffer.WrittenMemory, duplicates);
+            if (content is JsonNode document) request.HttpContext.Features.Get<AuditRecord>()?.SetRequest(document);
+            var body = new Body<T>(content, () => parse(buffer.WrittenMemory, []), duplicates, memorySeat, cpuSeat);
             isRead = true;
             return body;
         }

@@ -9,8 +9,10 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Reads;
+using ControlPlane.ApiServer.Storage;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
@@ -75,6 +77,8 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
     /// </summary>
     public async Task WriteAsync(HttpContext http, ListPage page, ResourceDescriptor resource, ResponseFormat form)
     {
+        http.Features.Get<AuditRecord>()?.SetResponse(
+            resource.Kind, page.Records.Select(record => StoredObjects.ToObject(resource, record)));
         long storedSize = 0;
         foreach (var record in page.Records) storedSize += record.Value.Length;
         var writer = new ListWriter(page, resource, form, yaml, time.GetUtcNow());
@@ -144,6 +148,7 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
 
     private async Task SendAsync(HttpContext http, int code, ReadOnlyMemory<byte> json, ResponseFormat form)
     {
+        http.Features.Get<AuditRecord>()?.SetResponse(json.Span);
         var body = json;
         if (form.Media == MediaKind.Yaml) body = yaml!.Encode(JsonNode.Parse(json.Span)!);
         else if (form.Media == MediaKind.Protobuf

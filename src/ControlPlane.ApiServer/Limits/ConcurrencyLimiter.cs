@@ -21,6 +21,10 @@ internal sealed class ConcurrencyLimiter(int seatCount, TimeSpan timeout, TimePr
     // simulated nodes renews all their Leases at once.
     private const int WaiterCountMax = 10_000;
 
+    // A workload's limits. Its running requests compete for CPU with everyone else's, and beyond the queue an
+    // immediate 429 makes its client back off.
+    private const int WorkloadSeatCountMax = 64, WorkloadWaiterCountMax = 128;
+
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Client> _clients = new(StringComparer.Ordinal);
     private readonly List<Client> _waiting = [];
@@ -31,21 +35,22 @@ internal sealed class ConcurrencyLimiter(int seatCount, TimeSpan timeout, TimePr
 
     /// <summary>Acquires a seat, which the caller must dispose.</summary>
     /// <param name="name">Identifies the client.</param>
+    /// <param name="isWorkload">Whether the client is a ServiceAccount, which gets less.</param>
     /// <exception cref="ApiException">429 on timeout, or if the client's queue is full.</exception>
-    public ValueTask<Seat> AcquireAsync(string name, CancellationToken cancellationToken)
+    public ValueTask<Seat> AcquireAsync(string name, CancellationToken cancellationToken, bool isWorkload = false)
     {
         Client client;
         LinkedListNode<TaskCompletionSource> waiter;
         lock (_lock)
         {
-            if (!_clients.TryGetValue(name, out client!)) _clients.Add(name, client = new Client(name));
+            if (!_clients.TryGetValue(name, out client!)) _clients.Add(name, client = new(name, isWorkload));
             if (client.Waiters.Count == 0 && CanAcquire(client))
             {
                 Grant(client);
                 return ValueTask.FromResult(new Seat(this, client));
             }
 
-            if (client.Waiters.Count >= WaiterCountMax) throw Busy();
+            if (client.Waiters.Count >= (isWorkload ? WorkloadWaiterCountMax : WaiterCountMax)) throw Busy();
             if (client.Waiters.Count == 0) _waiting.Add(client);
             waiter = client.Waiters.AddLast(new TaskCompletionSource(
                 TaskCreationOptions.RunContinuationsAsynchronously));
@@ -70,7 +75,8 @@ internal sealed class ConcurrencyLimiter(int seatCount, TimeSpan timeout, TimePr
         return new Seat(this, client);
     }
 
-    private bool CanAcquire(Client client) => client.SeatCount < ShareFactor * (seatCount - _inUseCount);
+    private bool CanAcquire(Client client) => client.SeatCount < ShareFactor * (seatCount - _inUseCount)
+        && (!client.IsWorkload || client.SeatCount < WorkloadSeatCountMax);
 
     private void Grant(Client client)
     {
@@ -97,7 +103,7 @@ internal sealed class ConcurrencyLimiter(int seatCount, TimeSpan timeout, TimePr
         {
             client.SeatCount--;
             _inUseCount--;
-            while (_waiting.MinBy(candidate => candidate.SeatCount) is { } next && CanAcquire(next))
+            while (_waiting.Count > 0 && _waiting.Where(CanAcquire).MinBy(one => one.SeatCount) is { } next)
             {
                 Grant(next);
                 var waiter = next.Waiters.First!.Value;
@@ -119,8 +125,10 @@ internal sealed class ConcurrencyLimiter(int seatCount, TimeSpan timeout, TimePr
         ApiErrors.TooManyRequests("too many concurrent requests from this client; nothing was"
             + " changed; try again in a second", retryAfterSeconds: 1);
 
-    internal sealed class Client(string name)
+    internal sealed class Client(string name, bool isWorkload)
     {
+        public bool IsWorkload => isWorkload;
+
         public string Name => name;
 
         public int SeatCount { get; set; }

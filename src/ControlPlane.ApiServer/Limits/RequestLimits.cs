@@ -46,13 +46,12 @@ internal sealed class RequestLimits
     public async Task ServeAsync(HttpContext http, Caller caller, Func<Task> serve)
     {
         var aborted = http.RequestAborted;
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(aborted);
-        await using var timer = _time.CreateTimer(
-            static state => ((CancellationTokenSource)state!).Cancel(), ending, _durationMax, Timeout.InfiniteTimeSpan);
+        using var ending = new CancellationTokenSource(_durationMax, _time);
+        using var link = aborted.UnsafeRegister(static state => ((CancellationTokenSource)state!).Cancel(), ending);
         http.RequestAborted = ending.Token;
         try
         {
-            using var seat = await LimiterFor(http.Request, caller).AcquireAsync(ClientOf(http), ending.Token);
+            using var seat = await AcquireAsync(LimiterFor(http.Request, caller), http, caller);
             await serve();
         }
         finally
@@ -64,11 +63,11 @@ internal sealed class RequestLimits
 
     /// <summary>Acquires a memory seat for a large body. Hold it until the document is released.</summary>
     public ValueTask<ConcurrencyLimiter.Seat> AcquireMemorySeatAsync(HttpContext http) =>
-        _largeBodies.AcquireAsync(ClientOf(http), http.RequestAborted);
+        AcquireAsync(_largeBodies, http, http.Caller());
 
     /// <summary>Acquires a CPU seat for a large document, after its body has arrived.</summary>
     public ValueTask<ConcurrencyLimiter.Seat> AcquireCpuSeatAsync(HttpContext http) =>
-        _largeDocuments.AcquireAsync(ClientOf(http), http.RequestAborted);
+        AcquireAsync(_largeDocuments, http, http.Caller());
 
     private ConcurrencyLimiter LimiterFor(HttpRequest request, Caller caller)
     {
@@ -77,7 +76,11 @@ internal sealed class RequestLimits
         return isRead ? _reads : _writes;
     }
 
-    // Administrator credentials are often shared, so a client is a user and a source address.
-    private static string ClientOf(HttpContext http) =>
-        http.Caller().Name + " " + http.Connection.RemoteIpAddress?.ToString();
+    // Administrator credentials are often shared, so a client is a user and a source address. A ServiceAccount is one
+    // client, or it could multiply its share by running more pods.
+    private static ValueTask<ConcurrencyLimiter.Seat> AcquireAsync(
+        ConcurrencyLimiter limiter, HttpContext http, Caller caller) =>
+        caller.Name.StartsWith("system:serviceaccount:", StringComparison.Ordinal)
+            ? limiter.AcquireAsync(caller.Name, http.RequestAborted, isWorkload: true)
+            : limiter.AcquireAsync(caller.Name + " " + http.Connection.RemoteIpAddress, http.RequestAborted);
 }

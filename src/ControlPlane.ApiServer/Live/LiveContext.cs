@@ -1,6 +1,8 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
+using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Live;
 
@@ -14,7 +16,13 @@ internal sealed record LiveContext(Task<ApiPipeline> Preparing, CancellationToke
     /// <summary>Set before the server listens.</summary>
     public IPodLogs Logs { get; set; } = null!;
 
-    /// <summary>Creates the guard that authorizes one stream.</summary>
+    /// <summary>Creates the guard that authorizes and audits one stream.</summary>
     /// <param name="onWithdrawn">Ends the stream.</param>
-    public AccessGuard NewGuard(Action onWithdrawn) => new(Pipeline.Authorizer, Pipeline.Context.Time, onWithdrawn);
+    public AccessGuard NewGuard(HttpContext? http, Action onWithdrawn) =>
+        new(Pipeline.Authorizer, Pipeline.Context.Time, onWithdrawn)
+        {
+            OnChecked = (caller, access, denial) => Pipeline.Audit
+                ?.Begin(caller, access, http is null ? AuditOrigin.InProcess : AuditOrigin.Of(http, "hub"))
+                ?.SetDecision(denial is null).Complete(200, denial),
+        };
 }

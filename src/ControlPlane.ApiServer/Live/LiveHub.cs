@@ -33,7 +33,7 @@ internal sealed class LiveHub(LiveContext context) : Hub
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(
             cancellationToken, Context.ConnectionAborted, context.Stopping);
-        await using var guard = context.NewGuard(ending.Cancel);
+        await using var guard = context.NewGuard(Context.GetHttpContext(), ending.Cancel);
         IAsyncEnumerator<T>? events = null;
         try
         {

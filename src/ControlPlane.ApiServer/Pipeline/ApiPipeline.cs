@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
@@ -64,6 +65,9 @@ internal sealed class ApiPipeline : IAsyncDisposable
     public AdmissionChain Admission { get; }
 
     public WatchFeeds Feeds { get; }
+
+    /// <summary>The log to which each entrance reports its requests, or null.</summary>
+    public AuditLog? Audit { get; init; }
 
     public RecentWriters Writers { get; } = new();
 

@@ -1,11 +1,8 @@
-using System.Globalization;
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Http;
@@ -27,7 +24,10 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
     public const string Port = "10250";
 
     private static readonly string[] Paths =
-        ["/healthz", "/pods", "/stats/summary", "/metrics", "/metrics/resource", "/metrics/cadvisor"];
+    [
+        "/healthz", "/pods", "/stats/summary", "/metrics", "/metrics/resource", "/metrics/cadvisor",
+        NodeMetrics.NetworkPath,
+    ];
 
     public async Task ServeAsync(HttpContext http, string name, string path, CancellationToken cancellationToken)
     {
@@ -39,7 +39,8 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
         }
 
         if (http.Request.Method != HttpMethods.Get) throw ApiErrors.MethodNotAllowed();
-        var usage = await UsageMetrics.CollectAsync(agents, [name], pipeline.Context.Time, cancellationToken);
+        var usage = await UsageMetrics.CollectAsync(agents, [name], pipeline.Context.Time, cancellationToken,
+            includesAgent: path is "/metrics" or NodeMetrics.NetworkPath, probesPeers: path == NodeMetrics.NetworkPath);
         var node = usage.FindNode(name) ?? throw ApiErrors.ServiceUnavailable(
             $"the agent of node \"{name}\" does not respond; try again when it reconnects");
         var list = await pipeline.ListAsync(
@@ -53,8 +54,15 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
             return;
         }
 
-        http.Response.ContentType = path == "/healthz" ? "text/plain" : "text/plain; version=0.0.4";
-        await http.Response.WriteAsync(path == "/healthz" ? "ok" : Metrics(path, node, pods), cancellationToken);
+        if (path != "/healthz")
+        {
+            var running = pods.FindAll(pod => pod.Containers.Count > 0);
+            await NodeMetrics.ServeAsync(http, path, node, usage.FindAgent(name), running);
+            return;
+        }
+
+        http.Response.ContentType = "text/plain";
+        await http.Response.WriteAsync("ok", cancellationToken);
     }
 
     private static JsonObject PodList(List<MeasuredPod> pods) => new()
@@ -81,81 +89,12 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
 
         JsonObject With(JsonObject stats, List<ResourceUsage> parts)
         {
-            var nanoCores = parts.Sum(part => Amount(part.Cpu).MilliValue) * 1_000_000;
+            var nanoCores = parts.CpuMilli() * 1_000_000;
             var cpu = new JsonObject { ["time"] = now, ["usageNanoCores"] = nanoCores };
-            if (CpuSeconds(parts) is { } seconds) cpu["usageCoreNanoSeconds"] = (long)(seconds * 1e9);
+            if (parts.CpuSeconds() is { } seconds) cpu["usageCoreNanoSeconds"] = (long)(seconds * 1e9);
             stats["cpu"] = cpu;
-            stats["memory"] = new JsonObject { ["time"] = now, ["workingSetBytes"] = MemoryBytes(parts) };
+            stats["memory"] = new JsonObject { ["time"] = now, ["workingSetBytes"] = parts.MemoryBytes() };
             return stats;
         }
-    }
-
-    private static string Metrics(string path, ResourceUsage node, List<MeasuredPod> pods)
-    {
-        var text = new StringBuilder();
-        pods = pods.FindAll(pod => pod.Containers.Count > 0);
-        if (path == "/metrics")
-        {
-            Family("kubelet_running_pods", "gauge", [("", pods.Count)]);
-            Family("kubelet_running_containers", "gauge",
-                [("{container_state=\"running\"}", pods.Sum(pod => pod.Containers.Count))]);
-            return text.ToString();
-        }
-
-        Families("container", [.. pods.SelectMany(pod => pod.Containers.Select(container =>
-            (LabelsOf(pod, container), (List<ResourceUsage>)[container.Usage])))]);
-        if (path == "/metrics/cadvisor") return text.ToString();
-        Families("pod", [.. pods.Select(pod => ($"{{{pod.Labels}}}", pod.Usages))]);
-        Families("node", [("", [node])]);
-        return text.ToString();
-
-        string LabelsOf(MeasuredPod pod, ContainerUsage container)
-        {
-            var spec = pod.Document.Items("spec", "containers").Concat(pod.Document.Items("spec", "initContainers"))
-                .FirstOrDefault(one => one.Text("name") == container.Name);
-            // Common queries select containers by image!="".
-            var image = path == "/metrics/cadvisor" ? $",image=\"{Escape(spec.Text("image"))}\"" : "";
-            return $"{{container=\"{Escape(container.Name)}\"{image},{pod.Labels}}}";
-        }
-
-        void Families(string level, List<(string Labels, List<ResourceUsage> Parts)> series)
-        {
-            Family($"{level}_cpu_usage_seconds_total", "counter",
-                series.Select(one => (one.Labels, CpuSeconds(one.Parts))));
-            Family($"{level}_memory_working_set_bytes", "gauge",
-                series.Select(one => (one.Labels, (double?)MemoryBytes(one.Parts))));
-        }
-
-        void Family(string name, string type, IEnumerable<(string Labels, double? Value)> series)
-        {
-            text.Append($"# TYPE {name} {type}\n");
-            foreach (var (labels, value) in series.Where(one => one.Value is not null))
-            {
-                text.Append(CultureInfo.InvariantCulture, $"{name}{labels} {value}\n");
-            }
-        }
-    }
-
-    private static string Escape(string value) =>
-        value.Replace("\\", "\\\\").Replace("\"", "\\\"").Replace("\n", "\\n");
-
-    private static double? CpuSeconds(List<ResourceUsage> parts) =>
-        parts.All(part => part.CpuSeconds is not null) ? parts.Sum(part => part.CpuSeconds) : null;
-
-    private static long MemoryBytes(List<ResourceUsage> parts) => parts.Sum(part => Amount(part.Memory).Value);
-
-    private static Quantity Amount(string text) => Quantity.TryParse(text, out var amount) ? amount : Quantity.Zero;
-
-    private sealed record MeasuredPod(JsonObject Document, IReadOnlyList<ContainerUsage> Containers)
-    {
-        public string Name => Document.Text("metadata", "name");
-
-        public string Namespace => Document.Text("metadata", "namespace");
-
-        public string Uid => Document.Text("metadata", "uid");
-
-        public string Labels => $"namespace=\"{Namespace}\",pod=\"{Name}\"";
-
-        public List<ResourceUsage> Usages => [.. Containers.Select(container => container.Usage)];
     }
 }

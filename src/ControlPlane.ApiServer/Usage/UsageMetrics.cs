@@ -18,7 +18,8 @@ internal sealed class UsageMetrics
     /// <summary>Queries the agents of these nodes concurrently.</summary>
     /// <param name="nodes">Empty names and duplicates are ignored.</param>
     public static async Task<UsageMetrics> CollectAsync(
-        AgentConnections agents, IEnumerable<string> nodes, TimeProvider time, CancellationToken cancellationToken)
+        AgentConnections agents, IEnumerable<string> nodes, TimeProvider time, CancellationToken cancellationToken,
+        bool includesAgent = false, bool probesPeers = false)
     {
         var metrics = new UsageMetrics();
         using var timeout = new CancellationTokenSource(AgentTimeout, time);
@@ -28,8 +29,9 @@ internal sealed class UsageMetrics
             .Where(pair => pair.Agent is not null)
             .GroupBy(pair => pair.Agent!, pair => pair.Node)
             .Select(group => (Agent: group.Key, Nodes: group.ToList())).ToList();
-        var responses = await Task.WhenAll(groups.Select(
-            group => ReadAsync(group.Agent, group.Nodes.Count == 1 ? group.Nodes[0] : null, either.Token)));
+        var request = new UsageRequest(0, null) { IncludesAgent = includesAgent, ProbesPeers = probesPeers };
+        var responses = await Task.WhenAll(groups.Select(group =>
+            ReadAsync(group.Agent, request with { Node = group.Nodes is [var only] ? only : null }, either.Token)));
         cancellationToken.ThrowIfCancellationRequested();
         foreach (var ((_, names), report) in groups.Zip(responses))
         {
@@ -43,6 +45,9 @@ internal sealed class UsageMetrics
 
     /// <summary>Returns null if the node's agent did not respond.</summary>
     public ResourceUsage? FindNode(string node) => _byNode.GetValueOrDefault(node)?.Nodes.GetValueOrDefault(node);
+
+    /// <summary>Returns null unless it was requested and the node's agent reported it.</summary>
+    public AgentStatus? FindAgent(string node) => _byNode.GetValueOrDefault(node)?.Agent;
 
     /// <summary>The pod's running containers; empty if it has none, or its agent did not respond.</summary>
     public IReadOnlyList<ContainerUsage> FindPod(string node, string uid) =>
@@ -70,11 +75,11 @@ internal sealed class UsageMetrics
     }
 
     private static async Task<UsageReport?> ReadAsync(
-        AgentConnection agent, string? node, CancellationToken cancellationToken)
+        AgentConnection agent, UsageRequest request, CancellationToken cancellationToken)
     {
         try
         {
-            await using var response = await agent.RequestUsageAsync(node, cancellationToken);
+            await using var response = await agent.RequestUsageAsync(request, cancellationToken);
             using var bytes = new MemoryStream();
             await foreach (var chunk in response.Chunks.Reader.ReadAllAsync(cancellationToken)) bytes.Write(chunk);
             return JsonSerializer.Deserialize(bytes.ToArray(), UsageReportJson.Default.UsageReport);
@@ -94,6 +99,8 @@ internal sealed class UsageMetrics
 
     private sealed class AgentUsage(UsageReport report)
     {
+        public AgentStatus? Agent { get; } = report.Agent;
+
         public Dictionary<string, ResourceUsage> Nodes { get; } =
             report.Nodes.ToDictionary(node => node.Name, node => node.Usage, StringComparer.Ordinal);
 

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -70,6 +71,7 @@ internal sealed class Creation(
         }
 
         Admission.Commit(draft);
+        if (!options.DryRun) WriteTraces.Annotate(draft.Document, null, Context.Time);
         var stored = Encode(draft.Document, resource);
         _result = WriteSteps.ToObject(draft.Document, stored, resource);
         return new Transaction(

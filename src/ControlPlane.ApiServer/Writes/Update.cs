@@ -9,6 +9,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -103,6 +104,7 @@ internal sealed class Update(
         var (record, document, existing) = (_record!, request.Object!, request.OldObject!);
         request.IsRemoval = Deletion.IsGone(document, key.Resource);
         Admission.Commit(request);
+        if (!options.DryRun) WriteTraces.Annotate(document, existing, Context.Time);
         var stored = Encode(document, key.Resource);
         _result = WriteSteps.ToObject(document, stored, key.Resource);
         if (request.IsRemoval) return Transaction.DeleteIf(record.Key, record.Modified);

@@ -5,6 +5,7 @@ using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -54,6 +55,7 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     /// <returns>The transaction, conditional on the state that it read, or null if there is nothing to store.</returns>
     public Transaction? Prepare(StoreView view)
     {
+        using var span = WriteTraces.Start("admission");
         Reset();
         try
         {
@@ -86,6 +88,7 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     /// </summary>
     public virtual async Task AdmitAsync(StoreView view, CancellationToken cancellationToken)
     {
+        using var span = WriteTraces.Start("webhooks");
         Reset();
         try
         {

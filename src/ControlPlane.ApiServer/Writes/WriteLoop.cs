@@ -1,5 +1,6 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.Store.Commands;
 
 namespace ControlPlane.ApiServer.Writes;
@@ -110,6 +111,7 @@ internal static class WriteLoop
         List<Write> conflicted,
         CancellationToken cancellationToken)
     {
+        using var span = WriteTraces.Start("commit");
         foreach (var (_, transaction) in proposed)
         {
             // The first operation is on the object itself.

@@ -1,6 +1,7 @@
 using System.Globalization;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Controllers.Deployments;
 
@@ -27,7 +28,7 @@ internal static class Revisions
     // Deployment annotations that are not copied to its ReplicaSets.
     private static readonly HashSet<string> NotCopied =
         ["kubectl.kubernetes.io/last-applied-configuration", Revision, History, DesiredReplicas, MaxReplicas,
-            "deprecated.deployment.rollback.to", RollbackOnFailure];
+            "deprecated.deployment.rollback.to", RollbackOnFailure, TraceAnnotation.Name];
 
     /// <summary>Returns the object's revision, or 0 if it has none.</summary>
     public static long Of(IResource item) => Number(item, Revision) ?? 0;

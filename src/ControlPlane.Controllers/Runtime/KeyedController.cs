@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Threading.Channels;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
@@ -26,10 +27,11 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        using var metrics = new ControllerMetrics(name, () => Queue.Count);
         try
         {
             await WhenReadyAsync(cancellationToken);
-            await Task.WhenAll(Enumerable.Range(0, workers).Select(_ => WorkAsync(cancellationToken)));
+            await Task.WhenAll(Enumerable.Range(0, workers).Select(_ => WorkAsync(metrics, cancellationToken)));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -50,7 +52,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     /// <summary>Returns the object on which to record a key's failure, or null if it no longer exists.</summary>
     protected virtual ResourceObject? ObjectOf(TKey key) => null;
 
-    private async Task WorkAsync(CancellationToken cancellationToken)
+    private async Task WorkAsync(ControllerMetrics metrics, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -64,6 +66,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
                 return;
             }
 
+            var started = Stopwatch.GetTimestamp();
             try
             {
                 HandleResult(key, await SyncAsync(key, cancellationToken));
@@ -76,6 +79,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
             {
                 // A bug in one reconciler, or one malformed object, must not stop other work or the server.
                 var delay = Queue.AddAfterFailure(key);
+                ControllerMetrics.CountError(name);
                 context.Logger.Failed(error, name, key, delay.TotalSeconds);
                 // An API error is not caused by the object.
                 if (error is not ApiException && ObjectOf(key) is { } item)
@@ -86,6 +90,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
             finally
             {
                 Queue.Done(key);
+                metrics.Record(started);
             }
         }
     }

@@ -5,6 +5,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
+using ControlPlane.Client.Logging;
 
 namespace ControlPlane.Controllers.Runtime;
 
@@ -75,6 +76,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
             return SyncResult.Done();
         }
 
+        using var span = ObjectTraces.Start("reconcile", T.Resource.Kind.Kind, resource.Metadata, world.Now);
         var plan = _reconciler.Reconcile(resource, world).Expand(world);
         return ResultOf(key, plan, await Executor.ExecuteAsync(plan, cancellationToken), world);
     }
@@ -85,6 +87,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         var now = world.Now;
         TrackWrites(key, outcome.Writes, now);
         Context.ReportFailures(Name, key, plan);
+        if (outcome is PlanOutcome.Rejected || plan.Failures.Count > 0) ControllerMetrics.CountError(Name);
         return outcome switch
         {
             PlanOutcome.Succeeded when plan.Failures.Count > 0 => SyncResult.Failed(),

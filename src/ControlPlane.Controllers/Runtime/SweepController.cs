@@ -92,6 +92,7 @@ internal sealed class SweepController : IController
             || !cancellationToken.IsCancellationRequested)
         {
             _context.Logger.SweepFailed(error, Name);
+            ControllerMetrics.CountError(Name);
             return null;
         }
     }

@@ -116,20 +116,23 @@ public sealed class EtcdHost : IAsyncDisposable
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
         builder.Services.AddSingleton<ILoggerFactory>(NullLoggerFactory.Instance);
         builder.Services.AddRoutingCore();
-        builder.Services.AddGrpc(
-            grpc => (grpc.MaxReceiveMessageSize, grpc.MaxSendMessageSize) = (ReceivedBytesMax, null));
+        builder.Services.AddGrpc(grpc =>
+        {
+            (grpc.MaxReceiveMessageSize, grpc.MaxSendMessageSize) = (ReceivedBytesMax, null);
+            if (options.Audit is { } audit) grpc.Interceptors.Add<AuditInterceptor>(audit);
+        });
         builder.Services.AddSingleton<IServiceMethodProvider<KeyService>, KeyMethods>();
         builder.Services.AddSingleton<IServiceMethodProvider<WatchService>, WatchMethods>();
         // The services are singletons, because none holds per-call state.
         builder.Services.AddSingleton(store).AddSingleton(urls).AddSingleton(hub).AddSingleton(leader);
         builder.Services.AddSingleton(_ => new ProgressNotifier(options.TimeProvider, options.ProgressInterval));
-        builder.Services.AddSingleton<LeaseRenewals>().AddSingleton<EtcdHttpEndpoints>();
+        builder.Services.AddSingleton<LeaseRenewals>();
         builder.Services.AddSingleton<KeyService>().AddSingleton<WatchService>().AddSingleton<LeaseService>();
         builder.Services.AddSingleton<ClusterService>().AddSingleton<MaintenanceService>().AddSingleton<AuthService>();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
 
         var app = builder.Build();
-        var side = app.Services.GetRequiredService<EtcdHttpEndpoints>();
+        var side = new EtcdHttpEndpoints(store, options.Metrics);
         app.Use((http, next) => side.ServeAsync(http, () => next(http)));
         app.UseRouting();
         app.MapGrpcService<KeyService>();

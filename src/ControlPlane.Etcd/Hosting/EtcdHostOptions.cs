@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Replica;
+using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Etcd.Hosting;
 
@@ -33,6 +34,12 @@ public sealed record EtcdHostOptions
 
     /// <summary>The time that in-flight calls may continue during shutdown.</summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Serves <c>/metrics</c>. If null, that path is not found.</summary>
+    public RequestDelegate? Metrics { get; init; }
+
+    /// <summary>Receives every call, on any thread. Optional.</summary>
+    public Action<AuditedCall>? Audit { get; init; }
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 }

@@ -6,13 +6,13 @@ using ControlPlane.Replica.Messages;
 namespace ControlPlane.Replica.Core;
 
 /// <summary>
-/// Transfers leadership when the leader's disk is slow or full. While it is full, notifies all members, so that they
-/// reject new writes instead of forwarding them.
+/// Transfers leadership when the leader's disk is slow or full. While any member's disk is full, notifies the others,
+/// which show that to operators and, if it is the leader's, reject new writes instead of forwarding them.
 /// </summary>
-internal sealed class LeaderDisk(RaftNode node, ReplicaCoreOptions options, IReplicaIO io)
+internal sealed class LeaderDisk(RaftNode node, ReplicaCoreOptions options, IReplicaIO io, HashSet<ReplicaId> full)
 {
     private readonly DiskMonitor _monitor = new(options.ElectionTicks);
-    private (ReplicaId Leader, string Problem, long Tick)? _reported;
+    private readonly Dictionary<ReplicaId, (string Problem, long Tick)> _reported = [];
     private long _nowTick;
 
     // The notification is repeated well before it expires, so that one lost message has no effect.
@@ -26,10 +26,7 @@ internal sealed class LeaderDisk(RaftNode node, ReplicaCoreOptions options, IRep
         get
         {
             if (node.Leader == node.Self) return _monitor.Full;
-            return _reported is { } reported && reported.Leader == node.Leader
-                && _nowTick - reported.Tick <= ExpiryTicks
-                ? reported.Problem
-                : null;
+            return node.Leader is { } leader ? _reported.GetValueOrDefault(leader).Problem : null;
         }
     }
 
@@ -41,17 +38,27 @@ internal sealed class LeaderDisk(RaftNode node, ReplicaCoreOptions options, IRep
     public void SetFull(string? problem)
     {
         _monitor.Full = problem;
+        _ = problem is null ? full.Remove(node.Self) : full.Add(node.Self);
         BroadcastDiskFull();
     }
 
-    public void OnDiskFull(PeerMessage.DiskFull full) =>
-        _reported = full.Problem.Length == 0 ? null : (full.From, full.Problem, _nowTick);
+    public void OnDiskFull(PeerMessage.DiskFull report)
+    {
+        _reported[report.From] = (report.Problem, _nowTick);
+        full.Add(report.From);
+        if (report.Problem.Length == 0) Forget(report.From);
+    }
 
     public void Tick(Effects effects)
     {
         _nowTick++;
-        if (node.Role != Role.Leader) return;
+        foreach (var (member, report) in _reported)
+        {
+            if (_nowTick - report.Tick > ExpiryTicks) Forget(member);
+        }
+
         if (_monitor.Full is not null && _nowTick % RepeatTicks == 0) BroadcastDiskFull();
+        if (node.Role != Role.Leader) return;
         var (peer, match) = MostUpToDateVoter();
         if (peer is { } target && node.TransferTarget is null
             && _monitor.ShouldTransferLeadership(match, node.Commit, _nowTick))
@@ -60,9 +67,14 @@ internal sealed class LeaderDisk(RaftNode node, ReplicaCoreOptions options, IRep
         }
     }
 
+    private void Forget(ReplicaId member)
+    {
+        _reported.Remove(member);
+        full.Remove(member);
+    }
+
     private void BroadcastDiskFull()
     {
-        if (node.Role != Role.Leader) return;
         foreach (var member in node.Configuration.Members)
         {
             if (member.Id != node.Self) io.Send(new PeerMessage.DiskFull(node.Self, member.Id, _monitor.Full ?? ""));

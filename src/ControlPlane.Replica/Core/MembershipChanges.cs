@@ -70,6 +70,8 @@ internal sealed class MembershipChanges : IFollowerStatus
 
     public LogIndex MatchOf(ReplicaId member) => _node.MatchOf(member) ?? LogIndex.Zero;
 
+    public HashSet<ReplicaId> FullDisks => _contacts.FullDisks;
+
     public void RecordContact(ReplicaId peer) => _contacts.RecordContact(peer, _nowTick);
 
     public void RecordPeerInfo(ReplicaId peer, PeerInfo peerInfo) => _contacts.RecordPeerInfo(peer, peerInfo);
@@ -408,6 +410,7 @@ internal sealed class MembershipChanges : IFollowerStatus
         (long?)_node.MatchOf(member.Id)?.Value)
     {
         SilentTicks = _contacts.SilentTicks(member.Id, _nowTick),
+        IsDiskFull = FullDisks.Contains(member.Id),
         HasStarted = !_tracksDiskIds || member.DiskId != 0,
         VersionLevel = _contacts.PeerInfos.GetValueOrDefault(member.Id)?.Level,
     };

@@ -11,6 +11,9 @@ internal sealed class PeerContacts(ReplicaId self, PeerInfo? own)
 
     public IReadOnlyDictionary<ReplicaId, PeerInfo> PeerInfos => _peerInfos;
 
+    /// <summary>The members whose disk is full, maintained by <see cref="LeaderDisk"/>.</summary>
+    public HashSet<ReplicaId> FullDisks { get; } = [];
+
     public void RecordContact(ReplicaId peer, long nowTick) => _lastContactTick[peer] = nowTick;
 
     public void RecordPeerInfo(ReplicaId peer, PeerInfo peerInfo) => _peerInfos[peer] = peerInfo;

@@ -79,7 +79,7 @@ internal sealed class ReplicaCore
             io.Send);
         _leaderTasks = new LeaderTasks(
             [_leases, new QuotaAlarm(_self, options.QuotaBytes), new AutoCompactor(options), _comparison]);
-        _disk = new LeaderDisk(node, options, io);
+        _disk = new LeaderDisk(node, options, io, _membership.FullDisks);
         _snapshots = new SnapshotPolicy(options);
         _leadership = CurrentLeadership();
         io.Publish(state.View);

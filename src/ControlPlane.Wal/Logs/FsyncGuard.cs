@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
@@ -8,6 +10,9 @@ namespace ControlPlane.Wal.Logs;
 /// </summary>
 internal sealed class FsyncGuard
 {
+    private static readonly Histogram<double> Durations = new Meter("ControlPlane.Wal").CreateHistogram<double>(
+        "etcd_disk_wal_fsync_duration_seconds", null, "The latency of the log's fsync calls.");
+
     private readonly Lock _gate = new();
     private IOException? _failure;
 
@@ -18,7 +23,9 @@ internal sealed class FsyncGuard
             if (_failure is not null) throw new IOException(_failure.Message, _failure);
             try
             {
+                var started = Stopwatch.GetTimestamp();
                 file.Sync();
+                Durations.Record(Stopwatch.GetElapsedTime(started).TotalSeconds);
             }
             catch (IOException exception)
             {

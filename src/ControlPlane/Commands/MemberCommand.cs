@@ -155,8 +155,9 @@ internal static class MemberCommand
         foreach (var member in (document["members"] as JsonArray ?? []).OfType<JsonObject>())
         {
             var since = member["unreachableSince"] is { } moment ? $" since {moment}" : "";
+            var state = $"{member["state"]}{since}{(member["diskFull"] is null ? "" : ", disk full")}";
             rows.Add((string[])[$"{member["name"]}",
-                $"{member["id"]}", $"{member["role"]}", $"{member["state"]}{since}", $"{member["peerAddress"]}"]);
+                $"{member["id"]}", $"{member["role"]}", state, $"{member["peerAddress"]}"]);
         }
 
         new TablePrinter(terminal.Out).Print(rows);

@@ -36,7 +36,8 @@ internal static class AgentCommand
         command.SetAction(async (result, stop) =>
         {
             var given = Settings.Read(result, AgentFlags.Table);
-            var log = new ConsoleLog(Console.Error);
+            var log = LogSettings.Open(Console.Error, "agent", setting => given[setting]);
+            using var traces = TraceExport.Start("controlplane-agent", log);
             if (given.IsFlag(AgentFlags.Token))
             {
                 log.LogWarning("--token is deprecated, because every local user can read a command line. Use "

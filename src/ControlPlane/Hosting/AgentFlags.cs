@@ -48,6 +48,8 @@ internal static class AgentFlags
         "Mirrors (docker.io=https://mirror.example) and registries without TLS "
             + "(registry.lan:5000=http://registry.lan:5000).");
 
+    public static readonly IReadOnlyList<Setting> Logs = Table.AddAll(LogSettings.Rows);
+
     public static readonly Setting SimulatedNodes = Table.Add(
         "simulated-nodes", "N", "Simulate N nodes that run nothing, for scale tests.");
 

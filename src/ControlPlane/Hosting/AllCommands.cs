@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Deploy;
+using ControlPlane.Doctor;
 using ControlPlane.Plugins;
 
 namespace ControlPlane.Hosting;
@@ -19,7 +20,6 @@ internal static class AllCommands
             DevCommand.Create(terminal), InitCommand.Create(), server, agent, DeployCommand.Create(terminal),
             ImageCommand.Create(terminal),
             InstallCommand.Create(terminal, server, agent), UninstallCommand.Create(terminal, server, agent),
-            PluginCommand.Create(terminal),
-            IngressProxyCommand.Create(terminal));
+            DoctorCommand.Create(terminal), PluginCommand.Create(terminal), IngressProxyCommand.Create(terminal));
     }
 }

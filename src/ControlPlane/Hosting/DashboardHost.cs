@@ -36,6 +36,8 @@ internal sealed class DashboardHost : IAsyncDisposable
         var app = WebListener.Build(listen, identity, log);
         var stopping = new CancellationTokenSource();
         app.UseWebSockets();
+        app.UseAudit(api.Audit, "dashboard",
+            session => identity.Dashboard.IdentityOf(session) is { } user ? DashboardLogin.CallerOf(user) : null);
         app.UseRouting();
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),

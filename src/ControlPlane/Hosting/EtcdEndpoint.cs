@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Replica.Hosting;
@@ -15,7 +16,7 @@ namespace ControlPlane.Hosting;
 internal static class EtcdEndpoint
 {
     /// <exception cref="CommandException">The port is in use.</exception>
-    public static async Task<EtcdHost> StartAsync(ServerSettings settings,
+    public static async Task<EtcdHost> StartAsync(ServerSettings settings, ApiServerHost api,
         PkiDirectory identity, ReplicaHost store, ConsoleLog log, CancellationToken cancellationToken)
     {
         var listen = settings.EtcdListen!;
@@ -36,6 +37,8 @@ internal static class EtcdEndpoint
                     Listen = listen,
                     HasSecurePeers = true,
                     PublishesUrls = true,
+                    Metrics = api.Metrics.ServeAsync,
+                    Audit = api.Audit is { } audit ? audit.LogEtcdCall : null,
                     Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Trust, IsAdministrator) : null,
                 },
                 store,

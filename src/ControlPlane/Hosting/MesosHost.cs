@@ -25,6 +25,7 @@ internal sealed class MesosHost(WebApplication app, SchedulerEndpoint endpoint, 
                 (verb, resource, place) => api.Authorizer.Allows(caller, AccessRequest.For(verb, resource, place)));
         });
         var app = WebListener.Build(settings.MesosListen!, identity, log);
+        app.UseAudit(api.Audit, "mesos", _ => null);
         app.Run(endpoint.ServeAsync);
         await WebListener.StartAsync(
             app, $"the Mesos API on {settings.MesosListen}", ServerFlags.MesosListen, cancellationToken);

@@ -3,7 +3,6 @@ using System.Net;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Cli;
-using ControlPlane.Client.Logging;
 using ControlPlane.Commands;
 using ControlPlane.Replica;
 using ControlPlane.Security;
@@ -27,7 +26,7 @@ internal static class ServerCommand
             controlplane server --config /etc/controlplane.yaml
             """);
         ServerFlags.Table.AddFlagsTo(command);
-        command.SetAction((result, stop) => RunAsync(Read(Settings.Read(result, ServerFlags.Table)), stop));
+        command.SetAction((result, stop) => RunAsync(Settings.Read(result, ServerFlags.Table), stop));
         return command;
     }
 
@@ -87,9 +86,11 @@ internal static class ServerCommand
         return Validate(EtcdSettings.Validate(settings));
     }
 
-    private static async Task<int> RunAsync(ServerSettings settings, CancellationToken stop)
+    private static async Task<int> RunAsync(Settings given, CancellationToken stop)
     {
-        var log = new ConsoleLog(Console.Error);
+        var log = LogSettings.Open(Console.Error, "server", setting => given[setting]);
+        var settings = Read(given) with { Audit = AuditSettings.Open(given, log) };
+        using var traces = TraceExport.Start("controlplane-server", log);
         await using var server = await ServerHost.StartAsync(settings, log, stop);
         // In a multi-server cluster, each server starts on a copy of `init`'s directory, whose kubeconfig lists all
         // servers.

@@ -100,6 +100,8 @@ internal static class ServerFlags
         "snapshot-entries", "N",
         "Number of Raft entries after which a snapshot is written and the log is compacted (default 100000).");
 
+    public static readonly IReadOnlyList<Setting> Logs = Table.AddAll([.. LogSettings.Rows, .. AuditSettings.Rows]);
+
     public static readonly Setting ClusterCidr = Table.Add(
         "cluster-cidr", "CIDR,…",
         "Ranges from which nodes are assigned pod CIDRs (default 10.244.0.0/16: 256 nodes). A range that an "

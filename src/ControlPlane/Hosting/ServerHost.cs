@@ -39,6 +39,7 @@ internal sealed class ServerHost : IAsyncDisposable
         _api = api;
         _mesos = mesos;
         Identity = identity;
+        ServerMetrics.AddTo(api, settings, identity);
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new(
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
@@ -56,7 +57,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 IssueSecretToken = api.Tokens.IssueForSecretAsync,
                 SignCertificate = identity.SignRequest,
             },
-            logger: log,
+            logger: log.For("controllers"),
             others: [.. others]);
         _gc = Task.WhenAll(
             IdleGc.RunAsync(_stopping.Token),
@@ -108,7 +109,7 @@ internal sealed class ServerHost : IAsyncDisposable
         // Parallelize startup: preload the API server's code while opening the keys and the log.
         var loading = Task.Run(ApiServerHost.WarmUp, CancellationToken.None);
         var identity = OpenIdentity(settings, log, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
-        var opened = await OpenedStore.OpenAsync(settings, identity, log, cancellationToken);
+        var opened = await OpenedStore.OpenAsync(settings, identity, log.For("store"), cancellationToken);
         try
         {
             await loading;
@@ -124,7 +125,8 @@ internal sealed class ServerHost : IAsyncDisposable
                 var server = running = new ServerHost(opened, api, identity, settings, heartbeats, mesos, log);
                 if (settings.EtcdListen is not null && opened.Member is { } member)
                 {
-                    server._etcd = await EtcdEndpoint.StartAsync(settings, identity, member, log, cancellationToken);
+                    server._etcd =
+                        await EtcdEndpoint.StartAsync(settings, api, identity, member, log, cancellationToken);
                 }
 
                 await server.WaitUntilReadyAsync(log, cancellationToken);
@@ -248,7 +250,8 @@ internal sealed class ServerHost : IAsyncDisposable
                     },
                 },
                 AdvertisedAddress = settings.Advertise,
-                Logging = log,
+                Logging = log.For("apiserver"),
+                Audit = settings.Audit,
             }, store, cancellationToken);
         }
         catch (IOException taken) when (taken.InnerException is Microsoft.AspNetCore.Connections.AddressInUseException

@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Oidc;
 using ControlPlane.Replica;
@@ -55,6 +56,9 @@ internal sealed record ServerSettings(
     public string? KeyFile { get; init; }
 
     public OidcOptions? Oidc { get; init; }
+
+    /// <summary>See <see cref="ApiServerOptions.Audit"/>.</summary>
+    public AuditLog? Audit { get; init; }
 
     public NodeLossTimes NodeLoss { get; init; } = new();
 

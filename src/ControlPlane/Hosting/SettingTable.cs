@@ -20,6 +20,12 @@ internal sealed class SettingTable
         return row;
     }
 
+    public IReadOnlyList<Setting> AddAll(IReadOnlyList<Setting> rows)
+    {
+        _rows.AddRange(rows);
+        return rows;
+    }
+
     /// <summary>Adds a flag for each setting to a command, plus <c>--config</c>.</summary>
     public void AddFlagsTo(Command command)
     {

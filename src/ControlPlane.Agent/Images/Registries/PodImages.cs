@@ -78,6 +78,7 @@ internal sealed class PodImages(
         {
             var image = await attempt.Pull;
             Abandon(key);
+            PullCounters.Add(time.GetUtcNow() - attempt.StartedAt, hasFailed: false);
             var seconds = (time.GetUtcNow() - attempt.StartedAt).TotalSeconds;
             journal.RecordEvent(pod, container, "Normal", "Pulled", string.Create(CultureInfo.InvariantCulture,
                 $"Successfully pulled image \"{text}\" in {seconds:0.###}s. Image size: {image.SizeBytes} bytes."));
@@ -87,6 +88,7 @@ internal sealed class PodImages(
         {
             // Catch everything, including unexpected decoder errors. Otherwise the pod would wait without a retry.
             attempt.Failure = WithHint(failure.Message, hint);
+            PullCounters.Add(time.GetUtcNow() - attempt.StartedAt, hasFailed: true);
             attempt.RetryAt = time.GetUtcNow() + attempt.Backoff;
             var message = $"Failed to pull image \"{text}\": {attempt.Failure}";
             journal.RecordEvent(pod, container, "Warning", "Failed", message);

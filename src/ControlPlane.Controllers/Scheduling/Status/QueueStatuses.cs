@@ -14,9 +14,8 @@ internal static class QueueStatuses
     internal static Dictionary<string, JsonObject> Of(ClusterState state)
     {
         var tree = state.Queues.Tree;
-        var shares = new QueueShares(state);
         var waiting = new Dictionary<QueueNode, Amounts>();
-        var entitled = new Dictionary<QueueNode, Amounts>();
+        var entitled = Entitlements(state);
         var heldBack = new Dictionary<QueueNode, Amounts>();
         foreach (var queue in state.Queues.All)
         {
@@ -29,12 +28,6 @@ internal static class QueueStatuses
                 Add(sum, wanted.Requests.Select(request =>
                     new KeyValuePair<int, Int128>(request.Resource, count * (Int128)request.Amount)));
             }
-        }
-
-        foreach (var (node, (part, _)) in shares.Entitled)
-        {
-            AddUp(entitled, node, shares.Demands[node].Select(amount =>
-                new KeyValuePair<int, Int128>(amount.Key, (Int128)((double)amount.Value * part))));
         }
 
         // Offers count toward the share, but `used` reports pods: its pod count is shown as running.
@@ -60,6 +53,19 @@ internal static class QueueStatuses
             if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
             return status;
         }
+    }
+
+    /// <summary>Returns the resources that each queue is entitled to. Queues without demand are absent.</summary>
+    internal static Dictionary<QueueNode, Amounts> Entitlements(ClusterState state)
+    {
+        var (shares, entitled) = (new QueueShares(state), new Dictionary<QueueNode, Amounts>());
+        foreach (var (node, (part, _)) in shares.Entitled)
+        {
+            AddUp(entitled, node, shares.Demands[node].Select(amount =>
+                new KeyValuePair<int, Int128>(amount.Key, (Int128)((double)amount.Value * part))));
+        }
+
+        return entitled;
     }
 
     // Adds to the queue and all its ancestors.

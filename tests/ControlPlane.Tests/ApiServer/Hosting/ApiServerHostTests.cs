@@ -59,7 +59,7 @@ public sealed class ApiServerHostTests
         await server.InitializeAsync();
         await server.SendAsync("GET", "/api/v1/namespaces");
         var text = await server.Admin.GetStringAsync("/metrics");
-        Assert.Contains("controlplane_requests_total{verb=\"list\",code=\"200\"} 1\n", text);
+        Assert.Contains("controlplane_requests_total{code=\"200\",verb=\"list\"} 1\n", text);
         Assert.Contains($"controlplane_store_revision {server.Store.Latest.Revision}\n", text);
         Assert.Contains("controlplane_raft_is_leader 1\n", text);
         await server.DisposeAsync();

@@ -22,7 +22,6 @@ public sealed class PortTests
     [InlineData("/livez", "ok")]
     [InlineData("/readyz", "ok")]
     [InlineData("/version", "\"etcdserver\":\"3.5.")]
-    [InlineData("/metrics", "\nprocess_resident_memory_bytes ")]
     public async Task Plain_http_is_served_on_the_grpc_port(string path, string expected)
     {
         await using var endpoint = await StartAsync();

@@ -1,0 +1,123 @@
+groups:
+- name: controlplane
+  rules:
+  - alert: ControlPlaneNoLeader
+    expr: absent(controlplane_raft_is_leader == 1)
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "No reachable server is the leader. Start a majority of the servers."
+
+  - alert: ControlPlaneMemberLost
+    expr: controlplane_raft_member_reachable == 0 and on (instance) controlplane_raft_is_leader == 1
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "The leader does not reach {{ $labels.member }}. Start it, or remove the member."
+
+  - alert: ControlPlaneMemberLagging
+    expr: controlplane_raft_member_lag_entries > 5000
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.member }} is {{ $value }} entries behind. Check its disk and network."
+
+  - alert: ControlPlaneFrequentElections
+    expr: changes(controlplane_raft_term[1h]) > 5
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "The leader keeps changing. Check the servers' disks, CPU and network."
+
+  - alert: ControlPlaneDiskFull
+    expr: controlplane_disk_full == 1 or controlplane_disk_free_bytes < 1e6
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "The disk of {{ $labels.instance }} is full. Free space on it."
+
+  - alert: ControlPlaneDiskLow
+    expr: controlplane_disk_free_bytes / controlplane_disk_size_bytes < 0.1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "The disk of {{ $labels.instance }} is over 90 % full. Free space on it."
+
+  - alert: ControlPlaneSlowDisk
+    expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "fsync is slow on {{ $labels.instance }}. Give its data directory an SSD of its own."
+
+  - alert: ControlPlaneStoreNearQuota
+    expr: max(etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "The store uses over 80 % of its quota. Delete objects, or raise --quota."
+
+  - alert: ControlPlaneStoreAlarm
+    expr: max(controlplane_store_alarms) > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "The store has a NOSPACE or CORRUPT alarm. See docs/operations/store.md."
+
+  - alert: ControlPlaneBackupStale
+    expr: time() - max(controlplane_backup_last_success_timestamp_seconds)
+      > 2 * max(controlplane_backup_interval_seconds)
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "Two scheduled backups were missed. Run `controlplane doctor`."
+
+  - alert: ControlPlaneCertificateExpiring
+    expr: controlplane_certificate_expiration_timestamp_seconds{certificate="ca"} - time() < 90 * 86400
+      or controlplane_certificate_expiration_timestamp_seconds - time() < 14 * 86400
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires soon. Run `controlplane doctor`."
+
+  - alert: ControlPlaneClockSkew
+    expr: abs(controlplane_time_seconds - timestamp(controlplane_time_seconds)) > 2
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "The clock of {{ $labels.instance }} differs from Prometheus'. Enable NTP."
+
+  - alert: ControlPlaneRequestErrors
+    expr: sum(rate(controlplane_requests_total{code=~"5.."}[5m])) / sum(rate(controlplane_requests_total[5m])) > 0.05
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "Over 5 % of the requests fail. Read the servers' logs."
+
+  - alert: ControlPlaneAuditEventsLost
+    expr: increase(apiserver_audit_error_total[10m]) > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} cannot write its audit log. Check that disk."
+
+  - alert: ControlPlaneNodeDown
+    expr: up{job="controlplane-nodes"} == 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The agent of {{ $labels.instance }} does not respond. Start it."
+
+  - alert: ControlPlanePodsPending
+    expr: sum by (reason) (controlplane_pending_pods) > 0
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $value }} pods are pending ({{ $labels.reason }}). Run `controlplane explain-pending`."
+
+  - alert: ControlPlaneReconcileErrors
+    expr: sum by (controller) (rate(controller_runtime_reconcile_errors_total[5m])) > 0
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.controller }} keeps failing. Read the Warning events and the leader's log."

@@ -1,0 +1,31 @@
+using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Wire;
+using ControlPlane.Client.Http;
+
+namespace ControlPlane.Agent.Usage;
+
+/// <summary>Measures the agent itself.</summary>
+internal sealed class AgentStatusReader(string dataDirectory, IResourceClient client, TimeProvider time)
+{
+    public async Task<AgentStatus> ReadAsync(bool probesPeers, CancellationToken cancellationToken)
+    {
+        var peers = probesPeers ? await TunnelProbe.RunAsync(cancellationToken) : null;
+        var disk = new DriveInfo(Path.GetFullPath(dataDirectory));
+        var (count, failedCount, duration) = PullCounters.Totals;
+        return new()
+        {
+            Time = time.GetUtcNow(),
+            ResidentBytes = Environment.WorkingSet,
+            CpuSeconds = Environment.CpuUsage.TotalTime.TotalSeconds,
+            DiskSizeBytes = disk.TotalSize,
+            DiskFreeBytes = disk.AvailableFreeSpace,
+            CertificateExpires = (client as HttpResourceClient)?.Connection.Config.ClientCertificate?.Invoke().NotAfter,
+            PullCount = count,
+            FailedPullCount = failedCount,
+            PullSeconds = duration.TotalSeconds,
+            Peers = peers,
+        };
+    }
+}

@@ -1,0 +1,69 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.State;
+
+namespace ControlPlane.Controllers.Scheduling.Status;
+
+/// <summary>
+/// Publishes pending pods and queue shares. The scheduling loop takes the samples, because only it may read its state.
+/// </summary>
+internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+    private static readonly ConcurrentDictionary<SchedulerMetrics, Sample> Samples = new();
+
+    private static readonly Instrument Pending = Gauge(
+        "controlplane_pending_pods", "reason", "Pods that wait for a node.", sample => sample.Pending);
+
+    private (long At, long Version)? _last;
+
+    static SchedulerMetrics()
+    {
+        Gauge("controlplane_queue_share", "queue", "The queue's dominant share.", sample => sample.Shares);
+        Gauge("controlplane_queue_entitlement", "queue", "The queue's fair share.", sample => sample.Entitlements);
+    }
+
+    private enum Reason
+    {
+        QueueMissing,
+        NoMatchingNode,
+        QueueLimit,
+        Gang,
+        InsufficientCapacity,
+    }
+
+    public void Update(ClusterState state)
+    {
+        if (!Pending.Enabled) return;
+        if (_last is var (at, version) && (version == state.Version || time.GetElapsedTime(at) < Interval)) return;
+        _last = (time.GetTimestamp(), state.Version);
+        var pending = Enum.GetNames<Reason>().ToDictionary(name => name, _ => 0.0);
+        foreach (var ((queue, wanted, isGang), count) in
+            state.Waiting.CountBy(pod => (pod.Queue, pod.Class, pod.Gang?.StartsWith is not null)))
+        {
+            var reason = queue.Node is not { } node ? Reason.QueueMissing
+                : !wanted.FitsEmptyNode(state.Nodes) ? Reason.NoMatchingNode
+                : state.Queues.Tree.FindExceededLimit(node, wanted.Requests) is not null ? Reason.QueueLimit
+                : isGang ? Reason.Gang : Reason.InsufficientCapacity;
+            pending[reason.ToString()] += count;
+        }
+
+        var (tree, entitled) = (state.Queues.Tree, QueueStatuses.Entitlements(state));
+        Samples[this] = new(pending,
+            tree.All.ToDictionary(node => node.Name, node => tree.DominantShareOf(tree.UsageOf(node))),
+            tree.All.ToDictionary(
+                node => node.Name, node => tree.DominantShareOf(entitled.GetValueOrDefault(node, []))));
+    }
+
+    public void Dispose() => Samples.TryRemove(this, out _);
+
+    private static ObservableGauge<double> Gauge(
+        string name, string label, string help, Func<Sample, Dictionary<string, double>> select) =>
+        ControllerMetrics.Meter.CreateObservableGauge(name, () => Samples.Values.SelectMany(select).Select(
+            value => new Measurement<double>(value.Value, new KeyValuePair<string, object?>(label, value.Key))),
+            null, help);
+
+    private sealed record Sample(
+        Dictionary<string, double> Pending, Dictionary<string, double> Shares, Dictionary<string, double> Entitlements);
+}

@@ -1,0 +1,95 @@
+using System.CommandLine;
+using ControlPlane.Api.Documents;
+using ControlPlane.Cli;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Commands;
+
+namespace ControlPlane.Doctor;
+
+/// <summary><c>controlplane doctor</c>: prints the problems of a host or a cluster, each with its remedy.</summary>
+internal static class DoctorCommand
+{
+    // One cause can affect a thousand nodes.
+    private const int FindingsPerCheckMax = 20;
+
+    public static Command Create(Terminal terminal)
+    {
+        var host = new Option<bool>("--host")
+        {
+            Description = "Check this host instead of a cluster (default: only if there is no kubeconfig)",
+        };
+        var data = new Option<string?>("--data")
+        {
+            Description = "Data directory to check on this host (default: /var/lib as root, else the current one)",
+            HelpName = "DIR",
+        };
+        var ports = new Option<ushort[]>("--port")
+        {
+            Description = "TCP port that must be free on this host; can be repeated (default: 6443 and 7000)",
+            HelpName = "PORT",
+        };
+        var command = new CommandWithExamples("doctor",
+            "Check a host before installation, or a running cluster. Exits with 1 if there is an error.", """
+            sudo controlplane doctor --host     # kernel features, ports, clock and disk
+            controlplane doctor                 # quorum, nodes, clocks, disks, certificates, network and backups
+            """)
+        {
+            host, data, ports,
+        };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var (directory, wanted) = (parsed.GetValue(data), parsed.GetValue(ports) ?? []);
+            if (directory is "") throw new UsageException("--data is empty; specify a directory");
+            using var cluster = parsed.GetValue(host) || directory is not null || wanted.Length > 0 ? null
+                : Connect(options, parsed, terminal);
+            if (cluster is null)
+            {
+                terminal.Out.WriteLine("Checking this host");
+                return Print(terminal, HostChecks.All, [.. HostChecks.Run(
+                    directory ?? (Environment.IsPrivilegedProcess ? "/var/lib" : "."),
+                    wanted.Length > 0 ? wanted.Select(port => (int)port) : [6443, 7000])]);
+            }
+
+            var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
+                ClusterSurvey.ReadAsync(cluster.Connection, cancellationToken));
+            terminal.Out.WriteLine($"Checking the cluster at {cluster.Connection.CurrentServer.Authority}"
+                + $" (servers: {survey.Members.Count("members")}, nodes: {survey.Nodes.Count})");
+            return Print(terminal, ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow())]);
+        });
+        return command;
+    }
+
+    private static Cluster? Connect(ClusterOptions options, ParseResult parsed, Terminal terminal)
+    {
+        try
+        {
+            return options.Connect(parsed, terminal);
+        }
+        catch (KubeConfigException missing) when (string.IsNullOrEmpty(parsed.GetValue<string?>("--kubeconfig")
+            ?? parsed.GetValue<string?>("--context") ?? Environment.GetEnvironmentVariable("KUBECONFIG")))
+        {
+            terminal.Error.WriteLine($"Note: no cluster is checked: {missing.Message}");
+            return null;
+        }
+    }
+
+    private static int Print(Terminal terminal, DoctorCheck[] checks, List<Finding> findings)
+    {
+        foreach (var check in checks)
+        {
+            var name = check.ToString().ToLowerInvariant();
+            var found = findings.Where(one => one.Check == check).OrderByDescending(one => one.IsError).ToList();
+            if (found.Count == 0) terminal.Out.WriteLine($"{terminal.Colorize("ok     ", Color.Green)} {name}");
+            foreach (var (_, isError, problem, remedy) in found.Take(FindingsPerCheckMax))
+            {
+                var level = terminal.Colorize(isError ? "error  " : "warning", isError ? Color.Red : Color.Yellow);
+                terminal.Out.WriteLine($"{level} {name}: {PrintableText.Of($"{problem}\n        fix: {remedy}")}");
+            }
+
+            if (found.Count - FindingsPerCheckMax is > 0 and var more) terminal.Out.WriteLine($"        … {more} more");
+        }
+
+        return findings.Exists(one => one.IsError) ? ExitCode.Failed : ExitCode.Success;
+    }
+}

@@ -1,0 +1,28 @@
+namespace ControlPlane.Doctor;
+
+/// <summary>The checks of <c>controlplane doctor</c>.</summary>
+internal enum DoctorCheck
+{
+    Kernel,
+    Ports,
+    Quorum,
+    Nodes,
+    Clock,
+    Disks,
+    Certificates,
+    Versions,
+    Network,
+    Backup,
+}
+
+/// <summary>A problem and its remedy.</summary>
+/// <param name="IsError">False for a warning, which does not change the exit code.</param>
+internal sealed record Finding(DoctorCheck Check, bool IsError, string Problem, string Remedy)
+{
+    /// <summary>Reports a disk with less than a tenth free. Returns null for any other.</summary>
+    public static Finding? OfDisk(string subject, double? freeBytes, double? sizeBytes) => freeBytes < sizeBytes / 10
+        ? new(DoctorCheck.Disks, freeBytes < 256 << 20,
+            $"{subject} has {freeBytes / (1 << 20):N0} MiB of {sizeBytes / (1 << 20):N0} MiB free",
+            "delete other files on that disk, or enlarge it")
+        : null;
+}

@@ -1,0 +1,107 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.NetworkInformation;
+using System.Runtime.InteropServices;
+using ControlPlane.Agent;
+
+namespace ControlPlane.Doctor;
+
+/// <summary>Checks whether this host can run a server and an agent. Leaves nothing behind.</summary>
+internal static class HostChecks
+{
+    public static readonly DoctorCheck[] All =
+        [DoctorCheck.Kernel, DoctorCheck.Ports, DoctorCheck.Clock, DoctorCheck.Disks];
+
+    private const int VxlanPort = 4789;
+
+    // etcd's recommendation for the 99th percentile.
+    private const double FsyncMillisecondsMax = 10;
+
+    /// <param name="data">The future data directory, which need not exist.</param>
+    public static IEnumerable<Finding> Run(string data, IEnumerable<int> ports) =>
+        [.. Kernel(), .. Ports(ports), .. Clock(), .. Disk(Path.GetFullPath(data))];
+
+    private static IEnumerable<Finding> Kernel() => Environment.IsPrivilegedProcess
+        ? KernelFeatures.FindMissing().Select(one => new Finding(DoctorCheck.Kernel, true, one.Problem, one.Remedy))
+        : [new(DoctorCheck.Kernel, false, "not checked without root; an agent needs root to run images",
+            "run: sudo controlplane doctor --host")];
+
+    private static IEnumerable<Finding> Ports(IEnumerable<int> ports)
+    {
+        var network = IPGlobalProperties.GetIPGlobalProperties();
+        foreach (var port in ports.Intersect(network.GetActiveTcpListeners().Select(PortOf)))
+        {
+            yield return new(DoctorCheck.Ports, true, $"TCP port {port} is in use",
+                $"find the process with `ss -ltnp sport = :{port}`, or choose another --listen or --peer-listen");
+        }
+
+        if (network.GetActiveUdpListeners().Select(PortOf).Contains(VxlanPort)
+            && !Directory.Exists("/sys/class/net/controlplane0"))
+        {
+            yield return new(DoctorCheck.Ports, false, $"UDP port {VxlanPort}, which connects the nodes, is in use",
+                "look for another overlay network with `ip -d link show type vxlan`, and remove it");
+        }
+
+        static int PortOf(IPEndPoint listener) => listener.Port;
+    }
+
+    private static IEnumerable<Finding> Clock()
+    {
+        const int timeError = 5;
+        // A zeroed struct timex only reads the state.
+        if (AdjustTime(new byte[256]) != timeError) yield break;
+        yield return new(DoctorCheck.Clock, false,
+            $"the clock is not synchronized; it shows {TimeProvider.System.GetUtcNow():u}",
+            "enable NTP, for example with `timedatectl set-ntp true`");
+    }
+
+    private static List<Finding> Disk(string data)
+    {
+        var existing = data;
+        while (!Path.Exists(existing)) existing = Path.GetDirectoryName(existing)!;
+        var findings = new List<Finding>();
+        try
+        {
+            var disk = new DriveInfo(existing);
+            if (Finding.OfDisk(existing, disk.AvailableFreeSpace, disk.TotalSize) is { } low) findings.Add(low);
+            if (disk.DriveType == DriveType.Network || disk.DriveFormat is "tmpfs" or "ramfs")
+            {
+                findings.Add(new(DoctorCheck.Disks, false, $"{existing} is on {disk.DriveFormat}",
+                    "choose a --data directory on a local, persistent disk"));
+            }
+
+            if (FsyncMilliseconds(existing) is > FsyncMillisecondsMax and var median)
+            {
+                findings.Add(new(DoctorCheck.Disks, false,
+                    $"an fsync in {existing} takes {median:0} ms, and every write to a server waits for one",
+                    "put a server's --data directory on an SSD"));
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            findings.Add(new(DoctorCheck.Disks, true, $"cannot write to {existing}: {error.Message}",
+                "choose a writable directory with --data, or use sudo"));
+        }
+
+        return findings;
+    }
+
+    private static double FsyncMilliseconds(string directory)
+    {
+        using var file = new FileStream(Path.Combine(directory, $".controlplane-doctor-{Guid.NewGuid():N}"),
+            FileMode.CreateNew, FileAccess.Write, FileShare.None, 0, FileOptions.DeleteOnClose);
+        var samples = new double[15];
+        for (var index = 0; index < samples.Length; index++)
+        {
+            var started = Stopwatch.GetTimestamp();
+            file.Write(new byte[4096]);
+            file.Flush(flushToDisk: true);
+            samples[index] = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
+        }
+
+        return samples.Order().ElementAt(samples.Length / 2);
+    }
+
+    [DllImport("libc", EntryPoint = "adjtimex")]
+    private static extern int AdjustTime(byte[] timex);
+}

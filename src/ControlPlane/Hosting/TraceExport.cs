@@ -1,0 +1,41 @@
+using System.Runtime.CompilerServices;
+using ControlPlane.Commands;
+using Microsoft.Extensions.Logging;
+using OpenTelemetry;
+using OpenTelemetry.Resources;
+
+namespace ControlPlane.Hosting;
+
+/// <summary>Exports spans over OTLP, as the standard <c>OTEL_*</c> variables configure it.</summary>
+internal static class TraceExport
+{
+    /// <summary>Returns null unless a variable enables tracing. Disposing the result flushes the spans.</summary>
+    public static IDisposable? Start(string service, ILogger log)
+    {
+        var endpoint = Read("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") ?? Read("OTEL_EXPORTER_OTLP_ENDPOINT");
+        var exporter = Read("OTEL_TRACES_EXPORTER") ?? (endpoint is null ? "none" : "otlp");
+        if (exporter == "none") return null;
+        // These variables may be meant for other programs on the host, so they do not prevent the start.
+        if (exporter == "otlp" && (endpoint is null
+            || (Uri.TryCreate(endpoint, UriKind.Absolute, out var url) && url.Scheme is "http" or "https")))
+        {
+            return StartExporter(service);
+        }
+
+        log.LogWarning("tracing is off: OTEL_TRACES_EXPORTER ({Exporter}) must be otlp, and OTEL_EXPORTER_OTLP_ENDPOINT"
+            + " ({Endpoint}) a URL such as http://collector:4317", exporter, endpoint);
+        return null;
+    }
+
+    private static string? Read(string name) =>
+        Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+
+    // A separate method, so that the exporter is loaded only if it is used.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static IDisposable StartExporter(string service) => OpenTelemetrySdk.Create(sdk => sdk
+        .ConfigureResource(resource =>
+            resource.AddService(service, serviceVersion: VersionCommand.Version).AddEnvironmentVariableDetector())
+        .WithTracing(tracing => tracing.AddSource("ControlPlane.*"))
+        // Unlike AddOtlpExporter, this also reads the OTEL_EXPORTER_OTLP_TRACES_* variables.
+        .UseOtlpExporter());
+}

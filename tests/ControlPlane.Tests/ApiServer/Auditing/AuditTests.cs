@@ -1,0 +1,159 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Threading.Channels;
+using ControlPlane.Api.Documents;
+using ControlPlane.ApiServer.Auditing;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Harness;
+using ControlPlane.Replica;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.ApiServer.Auditing;
+
+public sealed class AuditTests : IAsyncDisposable
+{
+    private const string Secrets = "/api/v1/namespaces/default/secrets";
+    private const string Secret = """{"metadata":{"name":"a"},"stringData":{"password":"hunter2"}}""";
+
+    private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
+    private readonly HttpClient _client = new();
+    private ApiServerHost? _host;
+    private bool _isDiskFull;
+
+    [Theory]
+    [InlineData("users: [ann]", true)]
+    [InlineData("users: [bob]", false)]
+    [InlineData("userGroups: [ops, dev], verbs: [get]", true)]
+    [InlineData("userGroups: [ops]", false)]
+    [InlineData("verbs: [list]", false)]
+    [InlineData("namespaces: ['']", false)]
+    [InlineData("namespaces: [shop], resources: [{}]", true)]
+    [InlineData("resources: [{group: apps}]", false)]
+    [InlineData("resources: [{resources: [pods]}]", false)]
+    [InlineData("resources: [{resources: [pods/*]}]", true)]
+    [InlineData("resources: [{resources: ['*/log'], resourceNames: [web]}]", true)]
+    [InlineData("resources: [{resources: [pods/log], resourceNames: [db]}]", false)]
+    [InlineData("nonResourceURLs: ['*']", false)]
+    public void A_rule_selects_a_request_by_all_of_its_fields(string fields, bool isSelected) =>
+        Assert.Equal(isSelected, PolicyOf($"{{level: Metadata, {fields}}}").RuleFor(
+            new("ann", ["dev"]), new AccessRequest("get", "", "pods", "log", "shop", "web", "")) is not null);
+
+    [Theory]
+    [InlineData("", "rules: []: expected at least one rule")]
+    [InlineData("{level: All}", "rules[0].level: \"All\": expected one of None, Metadata")]
+    [InlineData("{level: None, user: [ann]}", "rules[0].user: unknown field")]
+    [InlineData("{level: None, users: ann}", "rules[0].users: \"ann\": expected a list")]
+    [InlineData("{level: None, nonResourceURLs: ['/a*b']}", "rules[0].nonResourceURLs[0]: \"/a*b\"")]
+    [InlineData("{level: None, resources: [{group: apps/v1}]}", "rules[0].resources[0].group: \"apps/v1\"")]
+    public void An_invalid_policy_is_rejected_with_its_field(string rules, string error) =>
+        Assert.StartsWith(error, Assert.Throws<FormatException>(() => PolicyOf(rules)).Message);
+
+    [Theory]
+    [InlineData("POST", Secrets + "?dryRun=All", """{"metadata":{"name":"b"},"data":{"k":"aHVudGVyMg=="}}""", 201)]
+    [InlineData("PATCH", Secrets + "/a", """{"data":{"password":["hunter2"]}}""", 422)]
+    [InlineData("GET", Secrets, null, 200)]
+    [InlineData("DELETE", Secrets, null, 200)]
+    [InlineData("POST", "/apis/authentication.k8s.io/v1/tokenreviews", """{"spec":{"token":"hunter2"}}""", 201)]
+    [InlineData("GET", "/hubs/events?ACCESS_token=hunter2", null, 400)]
+    public async Task A_catch_all_rule_logs_no_credential(string method, string path, string? body, int code)
+    {
+        await StartAsync("{level: RequestResponse}");
+        var (created, sent) = (await SendAsync("POST", Secrets, Secret), await SendAsync(method, path, body));
+        Assert.Equal(("a", code), (created.Text("objectRef", "name"), sent.Number("responseStatus", "code")));
+        Assert.DoesNotMatch("hunter2|aHVudGVyM", $"{created}{sent}");
+    }
+
+    [Fact]
+    public async Task A_rule_that_names_secrets_logs_their_bodies()
+    {
+        await StartAsync("{level: RequestResponse, resources: [{resources: [secrets]}], omitManagedFields: true}");
+        var created = await SendAsync("POST", Secrets, Secret);
+        Assert.Equal("hunter2", created.Text("requestObject", "stringData", "password"));
+        Assert.Equal("aHVudGVyMg==", created.Text("responseObject", "data", "password"));
+        Assert.Null(created.At("responseObject", "metadata", "managedFields"));
+        Assert.Single((await SendAsync("GET", Secrets)).Items("responseObject", "items"));
+    }
+
+    [Theory]
+    [InlineData(Secrets, "")]
+    [InlineData("/hubs/events?kind=Secret", "hub")]
+    public async Task A_denial_names_both_users_of_an_impersonation(string path, string via)
+    {
+        await StartAsync("{level: Metadata, users: [admin], resources: [{}]}");
+        _client.DefaultRequestHeaders.Add("Impersonate-User", "ann");
+        var entry = await SendAsync("GET", path);
+        Assert.Equal(("admin", "ann"), (entry.Text("user", "username"), entry.Text("impersonatedUser", "username")));
+        Assert.Equal("forbid", entry.Text("annotations", "authorization.k8s.io/decision"));
+        Assert.Equal(via, entry.Text("annotations", "controlplane.dev/via"));
+        Assert.Equal(["127.0.0.1"], entry.Texts("sourceIPs"));
+    }
+
+    [Fact]
+    public async Task A_rejected_token_is_logged()
+    {
+        await StartAsync("{level: Metadata}");
+        _client.DefaultRequestHeaders.Authorization = new("Bearer", "guess");
+        Assert.Equal(401, (await SendAsync("GET", Secrets)).Number("responseStatus", "code"));
+    }
+
+    [Fact]
+    public async Task An_unwritable_log_fails_no_request_and_is_counted()
+    {
+        await StartAsync("{level: Metadata}");
+        _isDiskFull = true;
+        Assert.Matches("\napiserver_audit_error_total [1-9]", await _client.GetStringAsync("/metrics"));
+    }
+
+    [Theory]
+    [InlineData(2, 0)]
+    [InlineData(0, 3)]
+    public void Rotation_keeps_the_newest_files_and_ignores_others(int count, int days)
+    {
+        using var scratch = new Scratch();
+        var time = new FakeTimeProvider();
+        File.WriteAllText(scratch["audit-notes.log"], "mine");
+        using var file = new RotatingFile(scratch["audit.log"], sizeBytesMax: 4, count, days, time);
+        for (var line = 0; line < 9; line++)
+        {
+            file.Append(Encoding.UTF8.GetBytes($"{line}\n"));
+            time.Advance(TimeSpan.FromDays(1));
+        }
+
+        Assert.Equal(["4\n5\n", "6\n7\n", "8\n", "mine"],
+            Directory.GetFiles(scratch.DirectoryPath).Select(File.ReadAllText).Order());
+        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(scratch["audit.log"]));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _client.Dispose();
+        if (_host is not null) await _host.DisposeAsync();
+    }
+
+    private static AuditPolicy PolicyOf(string rules) => AuditPolicy.Parse(
+        YamlDocuments.Read($"apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{rules}]", "policy")[0].Root);
+
+    private async Task StartAsync(string rules)
+    {
+        var audit = new AuditLog(PolicyOf($"{{level: None, users: ['system:apiserver']}}, {rules}"),
+            line => _lines.Writer.TryWrite(_isDiskFull ? throw new IOException() : Encoding.UTF8.GetString(line.Span)),
+            TimeProvider.System, NullLogger.Instance);
+        _host = await ApiServerHost.StartAsync(
+            ServerFixture.Options() with { Audit = audit }, new LocalStore(), CancellationToken.None);
+        await _host.Ready;
+        _client.BaseAddress = _host.Addresses[0];
+        _client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
+    }
+
+    // Returns the request's last event.
+    private async Task<JsonNode> SendAsync(string method, string path, string? body = null)
+    {
+        var type = method == "PATCH" ? "application/merge-patch+json" : "application/json";
+        await ServerFixture.SendAsync(_client, method, path, body, type);
+        return await _lines.Reader.ReadAllAsync().Select(line => JsonNode.Parse(line)!)
+            .FirstAsync(entry => entry.Text("stage") == "ResponseComplete").AsTask().WaitAsync(ServerFixture.Deadline);
+    }
+}

@@ -1,0 +1,69 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text.Json.Nodes;
+using ControlPlane.Doctor;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Tests.Doctor;
+
+public sealed class DoctorTests
+{
+    private const string Healthy = """
+        controlplane_raft_has_leader 1
+        controlplane_build_info{version="0.2.0"} 1
+        controlplane_time_seconds 99995.5
+        controlplane_disk_size_bytes 1.073741824e+10
+        controlplane_disk_free_bytes 5e+09
+        etcd_server_quota_backend_bytes 100
+        etcd_mvcc_db_total_size_in_use_in_bytes 50
+        controlplane_backup_last_success_timestamp_seconds 99000
+        controlplane_backup_interval_seconds 3600
+        """;
+
+    private static readonly DateTimeOffset Now = DateTimeOffset.FromUnixTimeSeconds(100_000);
+
+    [Fact]
+    public void A_healthy_cluster_has_no_finding_even_on_a_slow_link() => Assert.Empty(Check(""));
+
+    [Theory]
+    [InlineData("controlplane_raft_has_leader 0", "there is no leader, so nothing can be written", true)]
+    [InlineData("controlplane_time_seconds 100090", "the clock of server s is 90 s ahead of this host's", true)]
+    [InlineData("controlplane_time_seconds 99980", "the clock of server s is 10 s behind this host's", false)]
+    [InlineData("controlplane_disk_free_bytes 1048576", "server s has 1 MiB of 10,240 MiB free", true)]
+    [InlineData("etcd_mvcc_db_total_size_in_use_in_bytes 90", "the store uses 90 % of its quota", false)]
+    [InlineData("controlplane_backup_last_success_timestamp_seconds 64000", "the last backup is 10 hours old", true)]
+    [InlineData("controlplane_certificate_expiration_timestamp_seconds{certificate=\"ca\"} 964000",
+        "the ca certificate of server s expires in 10 days", false)]
+    [InlineData("controlplane_build_info{version=\"0.3.0\"} 1",
+        "versions differ: 0.3.0 on server s; 0.2.0 on node n1 and 1 more", false)]
+    [InlineData("controlplane_peer_reachable{address=\"10.244.2.0\"} 0",
+        "node n1 does not reach n2 on the pod network", true)]
+    public void A_bad_value_is_reported(string sample, string problem, bool isError) =>
+        Assert.Equal((problem, isError), Check(sample).Select(found => (found.Problem, found.IsError)).First());
+
+    [Fact]
+    public void A_port_in_use_and_an_unusable_data_directory_are_errors()
+    {
+        using var scratch = new Scratch();
+        File.WriteAllText(scratch["file"], "");
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var port = ((IPEndPoint)listener.LocalEndpoint).Port;
+        var errors = HostChecks.Run(scratch["file/data"], [port]).Where(found => found.IsError).ToList();
+        Assert.Contains(errors, found => found.Problem == $"TCP port {port} is in use");
+        Assert.Contains(errors, found => found.Problem.StartsWith($"cannot write to {scratch["file"]}"));
+    }
+
+    // The first sample of a name counts.
+    private static IEnumerable<Finding> Check(string sample)
+    {
+        var changed = new Scrape($"{sample}\n{Healthy}", Now.AddSeconds(-10), Now);
+        var members = JsonNode.Parse("""{"members":[{"name":"s","state":"reachable"}]}""");
+        return ClusterChecks.Run(new(members, [new("server s", changed)], [Node(1), Node(2)], null), Now);
+
+        SurveyedNode Node(int number) => new(JsonNode.Parse($$$"""
+            {"metadata":{"name":"n{{{number}}}"},"spec":{"podCIDR":"10.244.{{{number}}}.0/24"},
+            "status":{"nodeInfo":{"kubeletVersion":"v0.2.0"},"conditions":[{"type":"Ready","status":"True"}]}}
+            """)!.AsObject(), new($"node n{number}", new(Healthy, Now.AddSeconds(-10), Now)), changed);
+    }
+}
