@@ -1,4 +1,5 @@
 using System.CommandLine;
+using ControlPlane.Backups;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Deploy;
@@ -18,7 +19,7 @@ internal static class AllCommands
         var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());
         return CommandTree.Create(terminal,
             DevCommand.Create(terminal), InitCommand.Create(), server, agent, DeployCommand.Create(terminal),
-            ImageCommand.Create(terminal),
+            BackupCommand.Create(terminal), ImageCommand.Create(terminal),
             InstallCommand.Create(terminal, server, agent), UninstallCommand.Create(terminal, server, agent),
             DoctorCommand.Create(terminal), PluginCommand.Create(terminal), IngressProxyCommand.Create(terminal));
     }

@@ -113,6 +113,11 @@ internal sealed record EtcdSettings(
                 "--etcd-servers conflicts with --etcd-listen: point etcd's clients at etcd itself");
         }
 
+        if (settings.Backups is not null)
+        {
+            throw new UsageException("--etcd-servers conflicts with --backup-to: use `etcdctl snapshot save`");
+        }
+
         if (settings.QuotaBytes is not null)
         {
             throw new UsageException("--etcd-servers conflicts with --quota: start etcd with --quota-backend-bytes");

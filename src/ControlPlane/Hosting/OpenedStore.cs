@@ -98,6 +98,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
             Name = settings.Name,
             Address = settings.Advertise ?? settings.Listen.ToString(),
             Credentials = CredentialsOf(etcd),
+            Login = etcd.Login,
             Logger = log,
         };
         return defaults with

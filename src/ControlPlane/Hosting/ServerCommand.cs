@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Net;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Backups;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Replica;
@@ -66,9 +67,12 @@ internal static class ServerCommand
             MesosListen = Listen(given, ServerFlags.MesosListen),
             EtcdListen = Listen(given, ServerFlags.EtcdListen),
             HasEtcdTls = ParseBool(given, ServerFlags.EtcdTls) ?? true,
-            Etcd = EtcdSettings.Of(
-                given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix],
-                given[ServerFlags.EtcdCaFile], given[ServerFlags.EtcdCertFile], given[ServerFlags.EtcdKeyFile]),
+            Etcd = EtcdSettings.WithLogin(
+                EtcdSettings.Of(given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix],
+                    given[ServerFlags.EtcdCaFile], given[ServerFlags.EtcdCertFile], given[ServerFlags.EtcdKeyFile]),
+                given[ServerFlags.EtcdUser], given[ServerFlags.EtcdPasswordFile]),
+            Backups = BackupSettings.Of(given[ServerFlags.BackupTo], given[ServerFlags.BackupRecipient],
+                given[ServerFlags.BackupSchedule], given[ServerFlags.BackupRetention]),
             KeyFile = given[ServerFlags.KeyFile],
             Oidc = ServerFlags.Oidc.Read(given),
             QuotaBytes = Bytes(given, ServerFlags.Quota),

@@ -1,3 +1,5 @@
+using ControlPlane.Backups;
+
 namespace ControlPlane.Hosting;
 
 /// <summary>The settings of <c>controlplane server</c>.</summary>
@@ -81,6 +83,23 @@ internal static class ServerFlags
         "The keys that encrypt Secrets at rest (default DIR/pki/encryption.keys). Keep it on another disk.");
 
     public static readonly OidcFlags Oidc = new(Table);
+
+    public static readonly Setting EtcdUser = Table.Add("etcd-user", "NAME", "User name for that etcd.");
+
+    public static readonly Setting EtcdPasswordFile =
+        Table.Add("etcd-password-file", "FILE", "File with the password of --etcd-user.");
+
+    public static readonly Setting BackupTo = Table.Add("backup-to", "DIR|s3://BUCKET/PREFIX",
+        "Where the leader writes encrypted backups (default: none). S3 uses the AWS_* environment variables.");
+
+    public static readonly Setting BackupRecipient = Table.Add(
+        "backup-recipient", "age1…,…", "Public keys to encrypt backups to, from `controlplane backup keygen`.");
+
+    public static readonly Setting BackupSchedule = Table.Add(
+        "backup-schedule", "CRON", $"When to back up, in UTC (default `{BackupSettings.DefaultSchedule}`).");
+
+    public static readonly Setting BackupRetention = Table.Add(
+        "backup-retention", "N", $"Number of backups to keep (default {BackupSettings.DefaultRetention}).");
 
     public static readonly Setting Quota = Table.Add(
         "quota", "BYTES",

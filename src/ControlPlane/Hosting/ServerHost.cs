@@ -3,6 +3,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.Backups;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
@@ -47,6 +48,13 @@ internal sealed class ServerHost : IAsyncDisposable
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
+        if (settings.Backups is { } backups && opened.Member is { } member)
+        {
+            var sources = new BackupSources(member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync);
+            others.Add(_ =>
+                new BackupScheduler(backups, sources, member.State.Cluster, api.Client, TimeProvider.System, log));
+        }
+
         var controllers = new ControllerRuntime(
             api.Client,
             new ControllerOptions

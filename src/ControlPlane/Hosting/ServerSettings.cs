@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Oidc;
+using ControlPlane.Backups;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Hosting;
@@ -67,6 +68,9 @@ internal sealed record ServerSettings(
 
     /// <summary>See <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
     public long? QuotaBytes { get; init; }
+
+    /// <summary>Null disables scheduled backups.</summary>
+    public BackupSettings? Backups { get; init; }
 
     /// <summary>The limit on the image registry's size, or null for the default.</summary>
     public long? RegistryQuotaBytes { get; init; }
