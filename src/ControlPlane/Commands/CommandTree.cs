@@ -56,6 +56,20 @@ internal static class CommandTree
     }
 
     /// <summary>
+    /// Parses a command line. <c>@NAME</c> is a response file only if that exists, so <c>@daily</c> can be a value.
+    /// </summary>
+    public static ParseResult Parse(Command command, IReadOnlyList<string> arguments)
+    {
+        var configuration = new ParserConfiguration();
+        if (!arguments.Any(argument => argument is ['@', .. var file] && File.Exists(file)))
+        {
+            configuration.ResponseFileTokenReplacer = null;
+        }
+
+        return command.Parse(arguments, configuration);
+    }
+
+    /// <summary>
     /// Parses and runs a command line. Errors become a message on standard error and an exit code. Ctrl-C cancels the
     /// command, and a second Ctrl-C exits immediately.
     /// </summary>
@@ -69,7 +83,7 @@ internal static class CommandTree
             return ExitCode.UsageError;
         }
 
-        var parsed = root.Parse(arguments);
+        var parsed = Parse(root, arguments);
         if ((parsed.Errors.Count > 0 || UsageErrors.SwallowedOption(parsed) is not null)
             && parsed.Action is not HelpWithExamples)
         {

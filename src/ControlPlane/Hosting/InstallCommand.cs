@@ -34,7 +34,7 @@ internal static class InstallCommand
         {
             var name = parsed.GetValue(what)!;
             var given = parsed.GetValue(arguments)!;
-            var checkedLine = (name == "server" ? server : agent).Parse(given);
+            var checkedLine = CommandTree.Parse(name == "server" ? server : agent, given);
             if (checkedLine.Errors.Count > 0)
             {
                 throw new UsageException(
