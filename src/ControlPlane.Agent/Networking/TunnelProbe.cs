@@ -19,7 +19,7 @@ internal static class TunnelProbe
     {
         var payload = new byte[NodeTunnel.PodMtu() - HeaderBytes];
         var peers = File.ReadLines("/proc/net/route").Select(line => line.Split('\t'))
-            .Where(route => route[0] == "controlplane0")
+            .Where(route => route[0] == NodeTunnel.Link)
             .Select(route => new IPAddress(uint.Parse(route[1], NumberStyles.HexNumber, CultureInfo.InvariantCulture)))
             .Distinct().Shuffle().Take(PeerCountMax);
         // One lost packet is not a fault.

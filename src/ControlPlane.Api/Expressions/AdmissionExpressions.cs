@@ -25,6 +25,7 @@ public sealed class AdmissionExpressions
         ImmutableDictionary<string, Expression?>.Empty;
 
     private readonly ImmutableArray<PolicyValidation> _validations;
+    private readonly ImmutableArray<(string Key, Expression? Code)> _annotations;
 
     private AdmissionExpressions(ObjectCheck owner, bool isStrict)
     {
@@ -43,11 +44,8 @@ public sealed class AdmissionExpressions
         _validations = [.. owner.Items("validations").Select(one => new PolicyValidation(
             one.Text("expression").Trim(), Compile(one, "expression", all, CelKind.Bool), one.Text("message").Trim(),
             Compile(one, "messageExpression", all, CelKind.String), one.Text("reason")))];
-        // There is no audit log, so these are only checked.
-        foreach (var one in owner.Items("auditAnnotations"))
-        {
-            Compile(one, "valueExpression", all, CelKind.String, CelKind.Null);
-        }
+        _annotations = [.. owner.Items("auditAnnotations").Select(
+            one => (one.Text("key"), Compile(one, "valueExpression", all, CelKind.String, CelKind.Null)))];
     }
 
     /// <summary>
@@ -92,24 +90,35 @@ public sealed class AdmissionExpressions
 
     /// <summary>Evaluates <c>validations</c>. The parameters are those of <see cref="Matches"/>.</summary>
     /// <returns>Those that were false or failed to evaluate, with their <c>reason</c> or "".</returns>
-    public IReadOnlyList<(string Message, string Reason, bool IsError)> Validate(
+    public IReadOnlyList<(string Message, string Reason, bool IsError, int Index)> Validate(
         Func<string, JsonNode?> inputs, Func<IReadOnlyDictionary<string, string>, bool> authorize)
     {
         var environment = new AdmissionEnvironment(inputs, authorize, _variables, ValidationsCostMax);
-        var failures = new List<(string, string, bool)>();
-        foreach (var validation in _validations)
+        var failures = new List<(string, string, bool, int)>();
+        foreach (var (index, validation) in _validations.Index())
         {
             var result = environment.Run(validation.Code);
-            if (result is false) failures.Add((validation.MessageIn(environment), validation.Reason, false));
+            if (result is false) failures.Add((validation.MessageIn(environment), validation.Reason, false, index));
             else if (result is not true && !environment.IsExhausted)
             {
-                failures.Add((ErrorOf(validation.Text, result), "", true));
+                failures.Add((ErrorOf(validation.Text, result), "", true, index));
             }
 
-            if (environment.IsExhausted) return [.. failures, (OutOfBudget, "", true)];
+            if (environment.IsExhausted) return [.. failures, (OutOfBudget, "", true, index)];
         }
 
         return failures;
+    }
+
+    /// <summary>Evaluates <c>auditAnnotations</c>, and omits those that fail or are empty.</summary>
+    public IEnumerable<(string Key, string Value)> AuditAnnotations(
+        Func<string, JsonNode?> inputs, Func<IReadOnlyDictionary<string, string>, bool> authorize)
+    {
+        var environment = new AdmissionEnvironment(inputs, authorize, _variables, ValidationsCostMax);
+        foreach (var (key, code) in _annotations)
+        {
+            if (environment.Run(code) is string { Length: > 0 } value) yield return (key, value);
+        }
     }
 
     /// <summary>Reports the expressions that do not compile or have the wrong type.</summary>

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
@@ -14,8 +15,14 @@ public sealed class AuditRecord
     // Twice the largest object, so that only lists are truncated.
     private const int BodySizeBytesMax = 3 << 20;
 
+    // Webhooks and policies choose these. The length is Kubernetes' limit for a policy's annotation.
+    private const int AnnotationCountMax = 256, AnnotationLengthMax = 10 * 1024;
+
     private static readonly JsonDocumentOptions Strict = new() { AllowDuplicateProperties = false, MaxDepth = 500 };
 
+    private static readonly AsyncLocal<AuditRecord?> Ambient = new();
+
+    private readonly ConcurrentDictionary<string, string> _annotations = new(concurrencyLevel: 1, capacity: 3);
     private readonly AuditLog _log;
     private readonly AuditRule _rule;
     private readonly AccessRequest _access;
@@ -54,10 +61,29 @@ public sealed class AuditRecord
 
     internal string Id { get; } = Guid.NewGuid().ToString();
 
+    /// <summary>The record that admission plug-ins annotate, or null if the request is not audited.</summary>
+    internal static AuditRecord? Current
+    {
+        get => Ambient.Value;
+        set => Ambient.Value = value;
+    }
+
+    /// <summary>Sets an annotation. Unlike the other members, this is thread-safe.</summary>
     public AuditRecord Annotate(string key, string value)
     {
-        _event.ObjectOrNew("annotations")[key] = value;
+        if (_annotations.Count >= AnnotationCountMax) return this;
+        _annotations[key] = value[..Math.Min(value.Length, AnnotationLengthMax)];
         return this;
+    }
+
+    /// <summary>Sets an annotation for a webhook or policy, which must not replace one of the server's.</summary>
+    internal void AnnotateFor(string owner, string key, string value)
+    {
+        // Kubernetes requires a qualified name.
+        if (key.Length is > 0 and <= 63 && !_annotations.ContainsKey($"{owner}/{key}"))
+        {
+            Annotate($"{owner}/{key}", value);
+        }
     }
 
     /// <summary>Logs the last stage.</summary>
@@ -124,6 +150,7 @@ public sealed class AuditRecord
             (status["metadata"], status["code"]) = (new JsonObject(), code);
         }
 
+        foreach (var (key, value) in _annotations) _event.ObjectOrNew("annotations")[key] = value;
         _log.Write(_event);
     }
 

@@ -214,6 +214,7 @@ public sealed class InProcessClient : IResourceClient
     private async Task<T> RunAsync<T>(AccessRequest access, Func<Task<T>> call, ReadOnlyMemory<byte> body = default)
     {
         var record = Audit(access)?.SetDecision(false);
+        if (_pipeline.Audit is not null) AuditRecord.Current = record;
         try
         {
             _pipeline.Authorizer.Require(_caller, access);

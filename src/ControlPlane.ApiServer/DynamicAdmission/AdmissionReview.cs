@@ -3,6 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Backends;
 
 namespace ControlPlane.ApiServer.DynamicAdmission;
@@ -35,6 +36,11 @@ internal sealed class AdmissionReview(Webhook webhook, string uid)
         var response = review.Object("response") ?? throw Invalid("webhook response was absent");
         // Kubernetes does not verify the responses of v1beta1.
         if (webhook.ReviewVersion == "v1") Verify(review, response);
+        foreach (var (key, value) in response.Object("auditAnnotations") ?? [])
+        {
+            AuditRecord.Current?.AnnotateFor(webhook.Name, key, value.Text());
+        }
+
         var warnings = response.Texts("warnings").FindAll(warning => warning.Length > 0);
         return response.Flag("allowed") == true
             ? new(null, webhook.IsMutating ? PatchOf(response) : null, warnings)

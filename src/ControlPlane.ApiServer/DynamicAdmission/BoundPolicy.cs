@@ -7,7 +7,7 @@ using ControlPlane.Api.Selectors;
 
 namespace ControlPlane.ApiServer.DynamicAdmission;
 
-/// <summary>A ValidatingAdmissionPolicy with the bindings that deny or warn. Immutable.</summary>
+/// <summary>A ValidatingAdmissionPolicy with its bindings. Immutable.</summary>
 internal sealed class BoundPolicy(JsonObject document, IEnumerable<JsonObject> bindings)
 {
     public string Name { get; } = document.Text("metadata", "name");
@@ -35,8 +35,8 @@ internal sealed class PolicyBinding(JsonObject document)
     public RequestMatcher Matcher { get; } =
         new(document.Object("spec", "matchResources"), matchesAllWithoutRules: true);
 
-    /// <summary>False if the binding only warns.</summary>
-    public bool Denies { get; } = document.Texts("spec", "validationActions").Contains("Deny");
+    /// <summary>Any of <c>Deny</c>, <c>Warn</c> and <c>Audit</c>.</summary>
+    public IReadOnlyList<string> Actions { get; } = document.Texts("spec", "validationActions");
 
     public ParamReference? Params { get; } = document.Object("spec", "paramRef") is { } reference
         ? new(reference.Text("name"), reference.Text("namespace"),

@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
@@ -74,7 +75,6 @@ internal sealed class PolicyAdmission(PipelineContext context, IAuthorizer autho
     private static ImmutableArray<BoundPolicy> Read(PipelineContext context, StoreView view)
     {
         var bindings = context.Documents(view, Registrations.Bindings)
-            .Where(binding => binding.Texts("spec", "validationActions") is not ["Audit"])
             .ToLookup(binding => binding.Text("spec", "policyName"));
         return
         [
@@ -92,13 +92,38 @@ internal sealed class PolicyAdmission(PipelineContext context, IAuthorizer autho
         ReviewedRequest reviewed,
         Func<string, JsonNode?> inputs)
     {
-        var failures = policy.Expressions.Matches(inputs, reviewed.Authorize, out var error)
-            ? policy.Expressions.Validate(inputs, reviewed.Authorize)
-            : error is null ? [] : [(error, "", true)];
-        foreach (var (message, reason, isError) in failures)
+        var audit = AuditRecord.Current;
+        if (audit is null && binding.Actions is ["Audit"]) return;
+        var isMatch = policy.Expressions.Matches(inputs, reviewed.Authorize, out var error);
+        if (isMatch && audit is not null)
+        {
+            foreach (var (key, value) in policy.Expressions.AuditAnnotations(inputs, reviewed.Authorize))
+            {
+                audit.AnnotateFor(policy.Name, key, value);
+            }
+        }
+
+        var failures = isMatch ? policy.Expressions.Validate(inputs, reviewed.Authorize)
+            : error is null ? [] : [(error, "", true, 0)];
+        foreach (var (message, reason, isError, index) in failures)
         {
             if (isError && policy.IgnoresFailure) continue;
-            if (binding.Denies) throw Denial(request, policy, binding, message, reason);
+            if (binding.Actions.Contains("Audit"))
+            {
+                var failure = new JsonObject
+                {
+                    ["message"] = message,
+                    ["policy"] = policy.Name,
+                    ["binding"] = binding.Name,
+                    ["expressionIndex"] = index,
+                };
+                failure.SetTexts("validationActions", binding.Actions);
+                audit?.AnnotateFor(
+                    "validation.policy.admission.k8s.io", "validation_failure", $"[{failure.ToJsonString()}]");
+            }
+
+            if (binding.Actions.Contains("Deny")) throw Denial(request, policy, binding, message, reason);
+            if (!binding.Actions.Contains("Warn")) continue;
             request.Warnings.Add($"Validation failed for {Describe(policy, binding)}: {message}");
         }
     }

@@ -45,7 +45,7 @@ internal sealed partial class ApiMiddleware(
             if (!ReferenceEquals(caller, authenticated)) http.Items[AuditOrigin.ImpersonatorItem] = authenticated;
             record = BeginAudit(http, info, caller)?.SetDecision(false);
             authorization.Authorize(info, caller, guard);
-            record?.SetDecision(true);
+            if (record is not null) AuditRecord.Current = record.SetDecision(true);
             span = RequestTelemetry.StartSpan(http, info, caller);
             if (!IsLimited(info)) await router.RouteAsync(http, info, caller, next);
             else await limits.ServeAsync(http, caller, () => router.RouteAsync(http, info, caller, next));

@@ -47,7 +47,7 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
             new(Selection.Parse(Pod.Resource, null, null, $"spec.nodeName={name}"), Freshness.Consistent),
             cancellationToken);
         var pods = list.Records.Select(record => StoredObjects.ToObject(Pod.Resource, record).ToDocument())
-            .Select(pod => new MeasuredPod(pod, usage.FindPod(name, pod.Text("metadata", "uid")))).ToList();
+            .Select(pod => new ReportedPod(pod, usage.FindPod(name, pod.Text("metadata", "uid")))).ToList();
         if (path is "/pods" or "/stats/summary")
         {
             await SmallBody.RespondAsync(http, path == "/pods" ? PodList(pods) : Summary(name, node, pods));
@@ -65,7 +65,7 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
         await http.Response.WriteAsync("ok", cancellationToken);
     }
 
-    private static JsonObject PodList(List<MeasuredPod> pods) => new()
+    private static JsonObject PodList(List<ReportedPod> pods) => new()
     {
         ["kind"] = "PodList",
         ["apiVersion"] = "v1",
@@ -73,7 +73,7 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
         ["items"] = new JsonArray([.. pods.Select(pod => pod.Document)]),
     };
 
-    private JsonObject Summary(string name, ResourceUsage node, List<MeasuredPod> pods)
+    private JsonObject Summary(string name, ResourceUsage node, List<ReportedPod> pods)
     {
         var now = Timestamps.Format(pipeline.Context.Now);
         return new()

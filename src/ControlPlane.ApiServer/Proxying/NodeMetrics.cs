@@ -15,7 +15,7 @@ internal static class NodeMetrics
     /// <param name="agent">Null if the agent is too old to report it.</param>
     /// <param name="pods">The pods that have running containers.</param>
     public static async Task ServeAsync(
-        HttpContext http, string path, ResourceUsage node, AgentStatus? agent, List<MeasuredPod> pods)
+        HttpContext http, string path, ResourceUsage node, AgentStatus? agent, List<ReportedPod> pods)
     {
         using var page = new MetricsPage();
         switch (path)
@@ -69,9 +69,9 @@ internal static class NodeMetrics
             () => all.Select(one => new Measurement<double>(one.Parts.MemoryBytes(), one.Labels)));
     }
 
-    private static Label[] LabelsOf(MeasuredPod pod) => [new("namespace", pod.Namespace), new("pod", pod.Name)];
+    private static Label[] LabelsOf(ReportedPod pod) => [new("namespace", pod.Namespace), new("pod", pod.Name)];
 
-    private static Label[] LabelsOf(MeasuredPod pod, string container, bool hasImage)
+    private static Label[] LabelsOf(ReportedPod pod, string container, bool hasImage)
     {
         var spec = pod.Document.Items("spec", "containers").Concat(pod.Document.Items("spec", "initContainers"))
             .FirstOrDefault(one => one.Text("name") == container);

@@ -1,4 +1,6 @@
 using System.Diagnostics.Metrics;
+using System.Text;
+using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
@@ -9,7 +11,7 @@ using OpenTelemetry.Metrics;
 namespace ControlPlane.ApiServer.Telemetry;
 
 /// <summary>A set of instruments, served in Prometheus' formats by the OpenTelemetry exporter (ADR 114).</summary>
-public sealed class MetricsPage : IDisposable
+public sealed partial class MetricsPage : IDisposable
 {
     // The SDK preallocates this many series per labeled instrument, and merges further ones into an overflow series.
     private const int SeriesCountMax = 1000;
@@ -53,7 +55,18 @@ public sealed class MetricsPage : IDisposable
         Observe(name, help, () => read().Select(
             series => new Measurement<double>(series.Value, new KeyValuePair<string, object?>(label, series.Label))));
 
-    public Task ServeAsync(HttpContext http) => _serve.Value(http);
+    public async Task ServeAsync(HttpContext http)
+    {
+        // The exporter writes `name{} 1`. That is valid, but scripts expect the usual `name 1`.
+        using var page = new MemoryStream();
+        var inner = new DefaultHttpContext { RequestAborted = http.RequestAborted, Response = { Body = page } };
+        (inner.Request.Method, inner.Request.Headers.Accept) = (HttpMethods.Get, http.Request.Headers.Accept);
+        await _serve.Value(inner);
+        await inner.Response.CompleteAsync();
+        (http.Response.StatusCode, http.Response.ContentType) = (inner.Response.StatusCode, inner.Response.ContentType);
+        await http.Response.WriteAsync(
+            EmptyLabels().Replace(Encoding.UTF8.GetString(page.ToArray()), "$1"), http.RequestAborted);
+    }
 
     public void Dispose()
     {
@@ -67,6 +80,9 @@ public sealed class MetricsPage : IDisposable
         if (isCounter) Meter.CreateObservableCounter(name, read, null, help, tags ?? []);
         else Meter.CreateObservableGauge(name, read, null, help, tags ?? []);
     }
+
+    [GeneratedRegex(@"^(\w+)\{\}", RegexOptions.Multiline)]
+    private static partial Regex EmptyLabels();
 
     private static MetricStreamConfiguration ViewOf(Instrument instrument)
     {

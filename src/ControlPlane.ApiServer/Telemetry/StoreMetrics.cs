@@ -36,6 +36,7 @@ internal static class StoreMetrics
         page.Add("controlplane_disk_full", "1 while the log cannot be written.", () => store.IsDiskFull() ? 1 : 0);
         page.Add("controlplane_raft_member_lag_entries", "Log entries that a member lacks.", "member", () =>
         {
+            if (!store.Leadership.IsLeader) return [];
             var members = store.Members;
             var newest = members.Max(one => one.MatchIndex);
             return members.Where(one => one.MatchIndex is not null)

@@ -53,7 +53,7 @@ internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
     public sealed record Ping(ReplicaId From, ReplicaId To) : PeerMessage(From, To);
 
     /// <summary>
-    /// Reports that the leader's disk is full, and is repeated while it stays full. An empty problem means that space
+    /// Reports that the sender's disk is full, and is repeated while it stays full. An empty problem means that space
     /// is available again.
     /// </summary>
     public sealed record DiskFull(ReplicaId From, ReplicaId To, string Problem) : PeerMessage(From, To);

@@ -72,7 +72,7 @@ internal static class MemberCommand
                 .Where(member => $"{member["id"]}" != $"{added["id"]}" && $"{member["role"]}" != "learner")
                 .Select(member => $"{member["name"]}={member["peerAddress"]}");
             terminal.Out.WriteLine($"member {added["name"]} added as a learner, id {added["id"]}");
-            terminal.Out.WriteLine("Start it on a copy of the directory created by `controlplane init`, with:");
+            terminal.Out.WriteLine("Copy pki/ from a running server into an empty directory, and start it with:");
             terminal.Out.WriteLine($"  controlplane server --name {added["name"]} --data DIR --listen HOST:PORT "
                 + $"--peer-listen {added["peerAddress"]} --join {string.Join(',', others)}");
             terminal.Out.WriteLine($"and when it has caught up: controlplane member promote {added["name"]}");

@@ -146,6 +146,7 @@ internal static class ServerFlags
 
     public static readonly Setting UnreachableToleration = Table.Add(
         "default-unreachable-toleration-seconds", "S",
-        "How long pods stay on an unreachable node, unless they set a toleration (default 300). This and the two "
+        "How long pods stay on an unreachable node, unless they set a toleration (default 300, or 15 for "
+            + "stateless pods with the fast-recovery feature). This and the two "
             + "previous settings must be the same on all servers.");
 }

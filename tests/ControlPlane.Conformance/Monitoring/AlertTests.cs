@@ -17,7 +17,8 @@ public sealed class AlertTests : IAsyncDisposable
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(90);
 
     private readonly Scratch _scratch = new();
-    private readonly HttpClient _prometheus = new() { BaseAddress = new($"http://127.0.0.1:{Scratch.FreePorts(1)[0]}") };
+    private readonly HttpClient _prometheus =
+        new() { BaseAddress = new($"http://127.0.0.1:{Scratch.FreePorts(1)[0]}") };
     private bool _isMounted;
 
     [SlowFact(budgetSeconds: 600)]
@@ -25,7 +26,8 @@ public sealed class AlertTests : IAsyncDisposable
     public async Task Each_fault_fires_its_alert_and_the_doctor_names_it()
     {
         var program = Path.Combine(Environment.GetEnvironmentVariable("KUBE_BIN") ?? "", "prometheus");
-        Assert.SkipUnless(Environment.IsPrivilegedProcess && File.Exists(program), "needs root and KUBE_BIN/prometheus");
+        Assert.SkipUnless(
+            Environment.IsPrivilegedProcess && File.Exists(program), "needs root and KUBE_BIN/prometheus");
         await ShellAsync("mkdir s2 backups; mount -t tmpfs -o size=400m,mode=700 none s2");
         _isMounted = true;
         var recipient = await ShellAsync("$CP backup keygen backup.key");
@@ -60,7 +62,8 @@ public sealed class AlertTests : IAsyncDisposable
         await Eventually.BecomesAsync(async () =>
         {
             await kubectl.OkWithInputAsync(string.Concat(Enumerable.Repeat("---\napiVersion: v1\nkind: ConfigMap\n"
-                + $"metadata: {{generateName: a}}\ndata: {{a: {new string('a', 1_000_000)}}}\n", 16)), "create", "-f", "-");
+                + $"metadata: {{generateName: a}}\ndata: {{a: {new string('a', 1_000_000)}}}\n", 16)),
+                "create", "-f", "-");
             return await ShellAsync("$CP member list");
         }, table => Regex.IsMatch(table, "s2 .*reachable, disk full"), 2 * Deadline);
         await FiresAsync("DiskFull", "server s2 cannot write its log: the disk is full");
@@ -90,7 +93,8 @@ public sealed class AlertTests : IAsyncDisposable
     private async Task<BinaryProcess> StartPrometheusAsync(string program, Kubectl kubectl, string server)
     {
         await kubectl.OkWithInputAsync(Repository.Read("manifests/monitoring/role.yaml"), "apply", "-f", "-");
-        File.WriteAllText(_scratch["token"], await kubectl.OkAsync("create", "token", "prometheus", "-n", "monitoring"));
+        File.WriteAllText(
+            _scratch["token"], await kubectl.OkAsync("create", "token", "prometheus", "-n", "monitoring"));
         File.Copy(_scratch["seed/pki/ca.crt"], _scratch["ca.crt"]);
         File.WriteAllText(_scratch["prometheus.yml"], Repository.Read("manifests/monitoring/prometheus.yml")
             .Replace("/var/run/secrets/kubernetes.io/serviceaccount", _scratch.DirectoryPath)

@@ -14,12 +14,6 @@ internal sealed class AdmissionPolicyBindingRules() : KindRules(hasGeneration: t
     public override void Default(JsonObject document) =>
         MatchValidation.Default(document.ObjectOrNew("spec").Object("matchResources"));
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (!document.Texts("spec", "validationActions").Contains("Audit")) return;
-        warnings.Add("spec.validationActions: Audit has no effect, because this server has no audit log; use Warn");
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
         var reference = document.Object("spec", "paramRef");

@@ -21,12 +21,6 @@ internal sealed class AdmissionPolicyRules() : KindRules(hasStatus: true, hasGen
         MatchValidation.Default(spec.Object("matchConstraints"));
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (document.Count("spec", "auditAnnotations") == 0) return;
-        warnings.Add("spec.auditAnnotations has no effect: this server has no audit log");
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         Cell.Name(document),

@@ -3,6 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission.PodSecurity;
@@ -42,17 +43,23 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
     public override void Validate(AdmissionRequest request)
     {
         if (request.Subresource is not (null or "ephemeralcontainers")) return;
-        var (enforce, warn) = SecurityPolicy.Of(request.NamespaceRecord);
-        if (enforce.IsPrivileged && warn.IsPrivileged) return;
+        var (enforce, warn, audit) = SecurityPolicy.Of(request.NamespaceRecord);
+        if (enforce.IsPrivileged && warn.IsPrivileged && audit.IsPrivileged) return;
         var pod = request.Object!;
         if (request.Resource != Pod.Resource)
         {
-            foreach (var template in WorkloadTemplates.Of(pod, request.Resource)) Warn(request, template.Pod, warn);
+            foreach (var template in WorkloadTemplates.Of(pod, request.Resource))
+            {
+                Audit(template.Pod, audit);
+                Warn(request, template.Pod, warn);
+            }
+
             return;
         }
 
         // A pod that predates the level can still be relabeled and lose its finalizers, but cannot run new code.
         if (request.OldObject is { } old && ImagesOf(old).SequenceEqual(ImagesOf(pod))) return;
+        Audit(pod, audit);
         if (PodSecurityChecks.Evaluate(pod, enforce) is { Count: > 0 } violations)
         {
             throw Violates(request, enforce, violations);
@@ -63,11 +70,20 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
 
     private static void Warn(AdmissionRequest request, JsonObject pod, SecurityPolicy warn)
     {
-        if (PodSecurityChecks.Evaluate(pod, warn) is { Count: > 0 } findings)
+        if (Describe(pod, warn) is { } message) request.Warnings.Add(message);
+    }
+
+    private static void Audit(JsonObject pod, SecurityPolicy audit)
+    {
+        if (AuditRecord.Current is { } record && Describe(pod, audit) is { } message)
         {
-            request.Warnings.Add($"would violate PodSecurity \"{warn}\": {string.Join(", ", findings)}");
+            record.Annotate(SecurityPolicy.LabelPrefix + "audit-violations", message);
         }
     }
+
+    private static string? Describe(JsonObject pod, SecurityPolicy policy) =>
+        PodSecurityChecks.Evaluate(pod, policy) is { Count: > 0 } findings
+            ? $"would violate PodSecurity \"{policy}\": {string.Join(", ", findings)}" : null;
 
     private static string RuntimeOf(JsonObject? pod) => pod.Text("metadata", "annotations", RuntimeLabels.Runtime);
 

@@ -20,15 +20,7 @@ internal sealed class SecurityLabelAdmission(StoredValueValidator values) : Admi
     {
         var (before, after) = (LabelsOf(request.OldObject), LabelsOf(request.Object));
         var errors = new FieldErrors();
-        foreach (var (name, value) in after.Except(before))
-        {
-            SecurityPolicy.ValidateLabel(name, value, errors);
-            if (name == SecurityPolicy.LabelPrefix + "audit" && value != "privileged")
-            {
-                request.Warnings.Add($"metadata.labels[{name}]: has no effect: there is no audit log");
-            }
-        }
-
+        foreach (var (name, value) in after.Except(before)) SecurityPolicy.ValidateLabel(name, value, errors);
         if (errors.Any) throw ApiErrors.Invalid(Namespace.Resource.Kind, request.Name, errors);
         var (previous, policy) = (SecurityPolicy.Of(before).Enforce, SecurityPolicy.Of(after).Enforce);
         if (policy.IsPrivileged || (policy.Minor == previous.Minor && policy.Level <= previous.Level)) return;

@@ -25,19 +25,23 @@ internal readonly record struct SecurityPolicy(SecurityLevel Level, int Minor)
     public bool IsPrivileged => Level == SecurityLevel.Privileged;
 
     /// <summary>Returns the policies that a namespace's labels select.</summary>
-    public static (SecurityPolicy Enforce, SecurityPolicy Warn) Of(Record? @namespace) =>
+    public static (SecurityPolicy Enforce, SecurityPolicy Warn, SecurityPolicy Audit) Of(Record? @namespace) =>
         @namespace is null || @namespace.Value.Span.IndexOf("pod-security.kubernetes.io/"u8) < 0
             ? default
             : Of(MetadataReader.Labels(@namespace.Value.Span) ?? new Dictionary<string, string>());
 
     /// <remarks>As in Kubernetes, an invalid enforce level fails closed, and warn defaults to enforce.</remarks>
-    public static (SecurityPolicy Enforce, SecurityPolicy Warn) Of(IReadOnlyDictionary<string, string> labels)
+    public static (SecurityPolicy Enforce, SecurityPolicy Warn, SecurityPolicy Audit) Of(
+        IReadOnlyDictionary<string, string> labels)
     {
         var enforce = Read("enforce", SecurityLevel.Restricted);
         var warn = Read("warn", SecurityLevel.Privileged);
-        if (labels.ContainsKey(LabelPrefix + "warn")) return (enforce, warn);
-        return (enforce,
-            labels.ContainsKey(LabelPrefix + "warn-version") ? enforce with { Minor = warn.Minor } : enforce);
+        if (!labels.ContainsKey(LabelPrefix + "warn"))
+        {
+            warn = labels.ContainsKey(LabelPrefix + "warn-version") ? enforce with { Minor = warn.Minor } : enforce;
+        }
+
+        return (enforce, warn, Read("audit", SecurityLevel.Privileged));
 
         SecurityPolicy Read(string mode, SecurityLevel ifInvalid) => new(
             labels.TryGetValue(LabelPrefix + mode, out var level) ? ParseLevel(level) ?? ifInvalid : default,

@@ -127,6 +127,30 @@ public sealed class AuditTests : IAsyncDisposable
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(scratch["audit.log"]));
     }
 
+    [Fact]
+    public async Task PodSecurity_and_admission_policies_annotate_the_event()
+    {
+        const string Group = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic";
+        await StartAsync("{level: Metadata}");
+        await SendAsync("PATCH", "/api/v1/namespaces/default",
+            """{"metadata":{"labels":{"pod-security.kubernetes.io/audit":"baseline"}}}""");
+        await SendAsync("POST", Group + "ies", """
+            {"metadata":{"name":"p"},"spec":{"validations":[{"expression":"true"},{"expression":"false"}],
+            "auditAnnotations":[{"key":"name","valueExpression":"string(object.metadata.name)"}],"matchConstraints":
+            {"resourceRules":[{"apiGroups":[""],"apiVersions":["*"],"operations":["*"],"resources":["pods"]}]}}}
+            """);
+        await SendAsync("POST", Group + "ybindings",
+            """{"metadata":{"name":"b"},"spec":{"policyName":"p","validationActions":["Audit"]}}""");
+
+        var entry = await SendAsync("POST", "/api/v1/namespaces/default/pods",
+            """{"metadata":{"name":"web"},"spec":{"hostPID":true,"containers":[{"name":"c","image":"i"}]}}""");
+
+        Assert.Equal((201, "web"), (entry.Number("responseStatus", "code"), entry.Text("annotations", "p/name")));
+        Assert.Contains("hostPID", entry.Text("annotations", "pod-security.kubernetes.io/audit-violations"));
+        Assert.Contains("\"binding\":\"b\",\"expressionIndex\":1",
+            entry.Text("annotations", "validation.policy.admission.k8s.io/validation_failure"));
+    }
+
     public async ValueTask DisposeAsync()
     {
         _client.Dispose();

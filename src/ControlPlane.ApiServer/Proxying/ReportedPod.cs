@@ -6,7 +6,7 @@ using ControlPlane.Api.Wire;
 namespace ControlPlane.ApiServer.Proxying;
 
 /// <summary>A stored pod and the usage of its running containers.</summary>
-internal sealed record MeasuredPod(JsonObject Document, IReadOnlyList<ContainerUsage> Containers)
+internal sealed record ReportedPod(JsonObject Document, IReadOnlyList<ContainerUsage> Containers)
 {
     public string Name => Document.Text("metadata", "name");
 
