@@ -7,6 +7,7 @@ using ControlPlane.Benchmarks.Schedulers;
 using ControlPlane.Benchmarks.Served;
 using ControlPlane.Benchmarks.Smoke;
 using ControlPlane.Benchmarks.Tables;
+using ControlPlane.Benchmarks.Versus;
 using ControlPlane.Harness;
 
 return await Arguments.RunAsync(async () => args switch
@@ -23,6 +24,7 @@ return await Arguments.RunAsync(async () => args switch
     ["rollout", .. var words] => await RolloutScenario.RunAsync(words),
     ["abuse", .. var words] => await AbuseScenario.RunAsync(words),
     ["start", .. var words] => await StartScenario.RunAsync(words),
+    ["versus", .. var words] => await VersusScenario.RunAsync(words),
     ["api", .. var words] => await ApiScenario.RunAsync(words),
     ["evictions", .. var words] => EvictionScenario.Run(words),
     ["gang", .. var words] => GangScenario.Run(words),

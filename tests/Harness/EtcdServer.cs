@@ -19,6 +19,8 @@ public sealed class EtcdServer : IAsyncDisposable
     public static string? Binary { get; } = (Environment.GetEnvironmentVariable("PATH") ?? "")
         .Split(':').Select(directory => Path.Combine(directory, "etcd")).FirstOrDefault(File.Exists);
 
+    public BinaryProcess? Process => _process;
+
     /// <summary><c>http://127.0.0.1:port</c>.</summary>
     public string Url => $"http://127.0.0.1:{_clientPort}";
 

@@ -49,15 +49,15 @@ internal sealed class ApiConnection : IDisposable
     /// <exception cref="InvalidOperationException">
     /// The server rejected it. The message contains the response.
     /// </exception>
-    public Task CreateAsync(string path, string json, CancellationToken cancellationToken) =>
-        WriteAsync(HttpMethod.Post, path, json, "application/json", cancellationToken);
+    public Task CreateAsync(string path, string json, CancellationToken cancellationToken, bool isHttp2 = false) =>
+        WriteAsync(HttpMethod.Post, path, json, "application/json", isHttp2, cancellationToken);
 
     /// <summary>Applies a merge patch.</summary>
     /// <exception cref="InvalidOperationException">
     /// The server rejected it. The message contains the response.
     /// </exception>
     public Task PatchAsync(string path, string json, CancellationToken cancellationToken) =>
-        WriteAsync(HttpMethod.Patch, path, json, "application/merge-patch+json", cancellationToken);
+        WriteAsync(HttpMethod.Patch, path, json, "application/merge-patch+json", isHttp2: false, cancellationToken);
 
     /// <summary>
     /// Sends a request and completes when the headers arrive. The caller may read or ignore the body.
@@ -66,6 +66,14 @@ internal sealed class ApiConnection : IDisposable
         HttpMethod method, string path, HttpContent? body, CancellationToken cancellationToken) =>
         _http.SendAsync(new HttpRequestMessage(method, path) { Content = body },
             HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+
+    /// <summary>Starts a GET on the one HTTP/2 connection, and completes when the headers arrive.</summary>
+    public Task<HttpResponseMessage> OpenHttp2Async(string path, CancellationToken cancellationToken) =>
+        _http.SendAsync(new(HttpMethod.Get, path)
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        }, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
 
     public async Task<HttpStatusCode> GetStatusAsync(string path, CancellationToken cancellationToken)
     {
@@ -106,11 +114,13 @@ internal sealed class ApiConnection : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private async Task WriteAsync(
-        HttpMethod method, string path, string json, string contentType, CancellationToken cancellationToken)
+    private async Task WriteAsync(HttpMethod method, string path, string json, string contentType, bool isHttp2,
+        CancellationToken cancellationToken)
     {
         using var body = new StringContent(json, Encoding.UTF8, contentType);
-        using var response = await SendAsync(method, path, body, cancellationToken);
+        using var response = await _http.SendAsync(
+            new(method, path) { Content = body, Version = isHttp2 ? HttpVersion.Version20 : HttpVersion.Version11 },
+            cancellationToken);
         if (!response.IsSuccessStatusCode)
         {
             throw new InvalidOperationException(

@@ -87,34 +87,12 @@ internal static class ScaleScenario
     public static async Task<TimeSpan> BindAsync(ServerGroup group,
         ApiConnection connection, string prefix, int pods, int writers, bool isApart, CancellationToken stop)
     {
-        using var start = await connection.GetAsync(PodsPath + "?limit=1", stop);
-        var revision = start.RootElement.GetProperty("metadata").GetProperty("resourceVersion").GetString()!;
-        var started = new long[pods];
         var (serversBefore, agentBefore) = ProcessorTime(group);
         var ownBefore = Environment.CpuUsage.TotalTime;
         var stolenBefore = StolenTime();
         var clock = Stopwatch.StartNew();
-        var bound = CountBoundAsync(connection, revision, prefix, started, stop);
-        var next = -1;
-        await Task.WhenAll(Enumerable.Range(0, writers).Select(async _ =>
-        {
-            for (int number; (number = Interlocked.Increment(ref next)) < pods;)
-            {
-                Volatile.Write(ref started[number], Stopwatch.GetTimestamp());
-                var status = await connection.PostAsync(PodsPath, Pod(prefix, number, isApart), stop);
-                if (number % ProgressPods == 0 && number > 0)
-                {
-                    Console.WriteLine($"  {number} after {clock.Elapsed.TotalSeconds:0} s; {Memory(group)}");
-                }
-
-                if (status != HttpStatusCode.Created)
-                {
-                    throw new InvalidOperationException($"pod {number} was rejected with {status}");
-                }
-            }
-        }));
-        var created = clock.Elapsed;
-        var times = await bound;
+        var (created, times) =
+            await CreateAndBindAsync(connection, prefix, pods, writers, isApart, () => Memory(group), stop);
         var all = clock.Elapsed;
         var (servers, agent) = ProcessorTime(group);
         Console.WriteLine($"pods created               {pods} in {created.TotalSeconds:0.0} "
@@ -130,6 +108,38 @@ internal static class ScaleScenario
         var stolen = (StolenTime() - stolenBefore) / all / Environment.ProcessorCount;
         Console.WriteLine($"CPU steal                  {100 * stolen:0} % of the processors' time");
         return all;
+    }
+
+    /// <param name="progress">Returns the details of a progress line.</param>
+    /// <returns>The time until the last create returned, and each pod's time from its create to its binding.</returns>
+    public static async Task<(TimeSpan Created, LatencyHistogram Latencies)> CreateAndBindAsync(
+        ApiConnection connection, string prefix, int pods, int writers, bool isApart, Func<string>? progress,
+        CancellationToken stop)
+    {
+        using var start = await connection.GetAsync(PodsPath + "?limit=1", stop);
+        var revision = start.RootElement.GetProperty("metadata").GetProperty("resourceVersion").GetString()!;
+        var started = new long[pods];
+        var clock = Stopwatch.StartNew();
+        var bound = CountBoundAsync(connection, revision, prefix, started, stop);
+        var next = -1;
+        await Task.WhenAll(Enumerable.Range(0, writers).Select(async _ =>
+        {
+            for (int number; (number = Interlocked.Increment(ref next)) < pods;)
+            {
+                Volatile.Write(ref started[number], Stopwatch.GetTimestamp());
+                var status = await connection.PostAsync(PodsPath, Pod(prefix, number, isApart), stop);
+                if (number % ProgressPods == 0 && number > 0)
+                {
+                    Console.WriteLine($"  {number} after {clock.Elapsed.TotalSeconds:0} s; {progress?.Invoke()}");
+                }
+
+                if (status != HttpStatusCode.Created)
+                {
+                    throw new InvalidOperationException($"pod {number} was rejected with {status}");
+                }
+            }
+        }));
+        return (clock.Elapsed, await bound);
     }
 
     /// <summary>Returns the CPU steal time of this virtual machine.</summary>

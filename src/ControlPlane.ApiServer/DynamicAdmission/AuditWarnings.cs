@@ -1,9 +1,9 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Admission.PodSecurity;
-using ControlPlane.ApiServer.DynamicAdmission;
 
-namespace ControlPlane.ApiServer.Admission;
+namespace ControlPlane.ApiServer.DynamicAdmission;
 
 /// <summary>Warns about fields that only annotate audit events, if this server has no audit log.</summary>
 internal sealed class AuditWarnings(Func<bool> hasAuditLog) : AdmissionPlugin

@@ -1,0 +1,61 @@
+using System.Diagnostics;
+using ControlPlane.Benchmarks.Clusters;
+using ControlPlane.Benchmarks.Loads;
+
+namespace ControlPlane.Benchmarks.Versus;
+
+/// <summary>500 watchers of a namespace, 50 per HTTP/2 connection, which get 100 events a second.</summary>
+internal static class WatchLoad
+{
+    private const string Path = "/api/v1/namespaces/kube-node-lease/configmaps";
+    private const int ConnectionCount = 10, WatchersPerConnection = 50, EventsPerSecond = 100;
+
+    /// <returns>The CPU microseconds per delivery, including the writes, and the median latency in ms.</returns>
+    public static async Task<double[]> RunAsync(Contender contender, int turn, int seconds)
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60 + seconds));
+        using var writer = contender.Connect();
+        using var list = await writer.GetAsync(Path + "?limit=1", timeout.Token);
+        var revision = list.RootElement.GetProperty("metadata").GetProperty("resourceVersion").GetString();
+        var connections = Enumerable.Range(0, ConnectionCount).Select(_ => contender.Connect()).ToList();
+        var watches = await Task.WhenAll(connections.SelectMany(one => Enumerable.Repeat(one, WatchersPerConnection))
+            .Select(one => one.OpenHttp2Async($"{Path}?watch=1&resourceVersion={revision}", timeout.Token)));
+        var sentAt = new long[seconds * EventsPerSecond];
+        var reading = Task.WhenAll(watches.Select(watch => ReadAsync(watch, sentAt, timeout.Token)));
+        var (before, clock, writes) = (contender.ProcessorTime(), Stopwatch.StartNew(), new List<Task>());
+        for (var number = 0; number < sentAt.Length; number++)
+        {
+            var wait = TimeSpan.FromSeconds((double)number / EventsPerSecond) - clock.Elapsed;
+            if (wait > TimeSpan.Zero) await Task.Delay(wait);
+            sentAt[number] = Stopwatch.GetTimestamp();
+            writes.Add(writer.CreateAsync(
+                Path, ConfigMapLoad.Manifest($"w-{turn}-{number}", 0, number), timeout.Token, isHttp2: true));
+        }
+
+        await Task.WhenAll(writes);
+        var all = new LatencyHistogram();
+        foreach (var one in await reading) all.Add(one);
+        var cpu = contender.ProcessorTime() - before;
+        foreach (var open in watches.Concat<IDisposable>(connections)) open.Dispose();
+        return [cpu.TotalMicroseconds / all.Count, all.Milliseconds(0.5)];
+    }
+
+    // Counts lines without parsing them, and pairs the n-th with the n-th write.
+    private static async Task<LatencyHistogram> ReadAsync(
+        HttpResponseMessage watch, long[] sentAt, CancellationToken cancellationToken)
+    {
+        var (latencies, buffer) = (new LatencyHistogram(), new byte[16 * 1024]);
+        var body = await watch.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(cancellationToken);
+        while (latencies.Count < sentAt.Length)
+        {
+            var count = await body.ReadAsync(buffer, cancellationToken);
+            if (count == 0) throw new InvalidOperationException($"a watch ended after {latencies.Count} events");
+            for (var lines = buffer.AsSpan(0, count).Count((byte)'\n'); lines > 0; lines--)
+            {
+                latencies.RecordSince(sentAt[latencies.Count]);
+            }
+        }
+
+        return latencies;
+    }
+}
