@@ -40,7 +40,8 @@ public sealed class AlertTests : IAsyncDisposable
         // Three servers, and a node with two pages.
         await WaitForAsync("count(up == 1) == 5 and count(up) == 5");
         await WaitForAsync("controlplane_backup_last_success_timestamp_seconds > 0");
-        await WaitForAsync("count(controlplane_raft_member_lag_entries) == 3 and absent(ALERTS{severity='critical'})");
+        await WaitForAsync("count(controlplane_raft_member_lag_entries) == 3");
+        await WaitForAsync("absent(ALERTS{severity='critical'})");
         Assert.Contains("ok      backup", await ShellAsync("$CP doctor"));
         Assert.DoesNotContain("forbidden", prometheus.Output);
 
