@@ -112,6 +112,21 @@ internal sealed class ApiConnection : IDisposable
         }
     }
 
+    /// <summary>Like <see cref="WatchAsync"/>, but resumes: kube-apiserver closes a watch that falls behind.</summary>
+    public async IAsyncEnumerable<JsonElement> FollowAsync(string path, string resourceVersion,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await foreach (var change in WatchAsync(path, resourceVersion, cancellationToken))
+            {
+                yield return change;
+                resourceVersion =
+                    change.GetProperty("object").GetProperty("metadata").GetProperty("resourceVersion").GetString()!;
+            }
+        }
+    }
+
     public void Dispose() => _http.Dispose();
 
     private async Task WriteAsync(HttpMethod method, string path, string json, string contentType, bool isHttp2,

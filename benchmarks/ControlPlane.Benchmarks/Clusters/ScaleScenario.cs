@@ -161,7 +161,7 @@ internal static class ScaleScenario
     {
         var times = new LatencyHistogram();
         var isBound = new bool[started.Length];
-        await foreach (var change in connection.WatchAsync(PodsPath, revision, stop))
+        await foreach (var change in connection.FollowAsync(PodsPath, revision, stop))
         {
             var pod = change.GetProperty("object");
             if (!pod.TryGetProperty("spec", out var spec))
