@@ -1,6 +1,7 @@
 using BenchmarkDotNet.Running;
 using ControlPlane.Benchmarks.Abuse;
 using ControlPlane.Benchmarks.Clusters;
+using ControlPlane.Benchmarks.Fleets;
 using ControlPlane.Benchmarks.Members;
 using ControlPlane.Benchmarks.Mixes;
 using ControlPlane.Benchmarks.Schedulers;
@@ -25,6 +26,8 @@ return await Arguments.RunAsync(async () => args switch
     ["abuse", .. var words] => await AbuseScenario.RunAsync(words),
     ["start", .. var words] => await StartScenario.RunAsync(words),
     ["versus", .. var words] => await VersusScenario.RunAsync(words),
+    ["fleet", .. var words] => await FleetScenario.RunAsync(words),
+    ["agents", .. var words] => await FleetMain.RunAsync(words),
     ["api", .. var words] => await ApiScenario.RunAsync(words),
     ["evictions", .. var words] => EvictionScenario.Run(words),
     ["gang", .. var words] => GangScenario.Run(words),

@@ -85,7 +85,7 @@ public sealed class AgentHost : IAsyncDisposable
         };
         _hostRuntime = network is null ? null : CreateRuntime(options, network, sources);
         _runtime = (IContainerRuntime?)_hostRuntime
-            ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);
+            ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime, options.SimulatedPodAddress);
         _collector = isSimulated ? null : CreateImageCollector(options);
         _status = new(options.Client,
             _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf,

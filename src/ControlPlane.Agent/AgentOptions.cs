@@ -5,6 +5,7 @@ using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -68,6 +69,9 @@ public sealed record AgentOptions
     /// <c>controlplane.dev/run-seconds</c>.
     /// </summary>
     public TimeSpan SimulatedRunTime { get; init; } = TimeSpan.FromSeconds(3);
+
+    /// <summary>Returns the IP address of a simulated pod. If null, pods have their node's address.</summary>
+    public Func<Pod, string>? SimulatedPodAddress { get; init; }
 
     /// <summary>The node's capacity, or null to detect it from the host.</summary>
     public NodeCapacity? Capacity { get; init; }

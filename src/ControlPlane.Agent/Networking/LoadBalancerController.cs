@@ -36,11 +36,11 @@ internal sealed class LoadBalancerController(
         try
         {
             // Until the first LoadBalancer exists, this is the only watch.
-            var services = group.Watch(Service.Resource, new(FieldSelector: "spec.type=LoadBalancer"));
+            var services = group.Watch(CompactQuery.LoadBalancers);
             if (!network.HasCachedLoadBalancers) await group.WaitAsync(null, cancellationToken);
             recording = _events.RunAsync(cancellationToken);
             var (switches, nodes) = (group.Watch(ClusterFeature.Key), group.Watch(_node));
-            var slices = group.Watch(EndpointSlice.Resource, isRelevant: change =>
+            var slices = group.Watch(CompactQuery.EndpointSlices, isRelevant: change =>
                 services.Cache.InNamespace(change.Latest.Namespace!).Any());
             await group.WhenSynced(cancellationToken);
             while (true)

@@ -66,13 +66,13 @@ internal sealed class NetworkController(
         SyncLoopAsync(network.WhenUsed, WatchServices, "services", cancellationToken),
         SyncLoopAsync(network.WhenRouted, group =>
         {
-            var nodes = group.Watch(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
+            var nodes = group.Watch(CompactQuery.Nodes);
             return () => SetNodesAsync(nodes.Views<Node>(), cancellationToken);
         }, "pods on other nodes", cancellationToken));
 
     private Func<Task> WatchServices(InformerGroup group)
     {
-        var (services, slices) = (group.Watch(Service.Resource), group.Watch(EndpointSlice.Resource));
+        var (services, slices) = (group.Watch(CompactQuery.Services), group.Watch(CompactQuery.EndpointSlices));
         return () =>
         {
             network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),

@@ -41,7 +41,7 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
                     && switches.Views<ConfigMap>().Exists(ClusterFeature.NetworkPolicy.IsEnabledIn);
                 if (isActive && pods is null)
                 {
-                    pods = group.Watch(Pod.Resource, new(FieldSelector: NetworkPolicyView.PeerSelector),
+                    pods = group.Watch(CompactQuery.PolicyPeers,
                         change => RelevantPartOf(change.Old) != RelevantPartOf(change.New));
                     namespaces = group.Watch(Namespace.Resource);
                     await group.WhenSynced(cancellationToken);

@@ -174,7 +174,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> heartbeat,
             Action<BeatAnswer> onHeartbeatAck, CancellationToken cancellationToken)
         {
-            var buffer = new byte[MessageSizeMaxBytes];
+            var buffer = new ArrayBufferWriter<byte>();
             while (await ReceiveAsync(buffer, cancellationToken) is { } message)
             {
                 if (message.Settings is { } settings)
@@ -222,21 +222,21 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         }
 
         /// <summary>Returns the next message, or null if the server closed the stream.</summary>
-        private async Task<AgentStreamMessage?> ReceiveAsync(byte[] buffer, CancellationToken cancellationToken)
+        private async Task<AgentStreamMessage?> ReceiveAsync(
+            ArrayBufferWriter<byte> buffer, CancellationToken cancellationToken)
         {
-            var count = 0;
+            buffer.ResetWrittenCount();
             while (true)
             {
-                var part = await socket.ReceiveAsync(buffer.AsMemory(count), cancellationToken);
+                var part = await socket.ReceiveAsync(buffer.GetMemory(1024), cancellationToken);
                 if (part.MessageType == WebSocketMessageType.Close) return null;
-                count += part.Count;
+                buffer.Advance(part.Count);
                 if (part.EndOfMessage)
                 {
-                    return JsonSerializer.Deserialize(
-                        buffer.AsSpan(0, count), AgentStreamJson.Default.AgentStreamMessage);
+                    return JsonSerializer.Deserialize(buffer.WrittenSpan, AgentStreamJson.Default.AgentStreamMessage);
                 }
 
-                if (count == buffer.Length)
+                if (buffer.WrittenCount >= MessageSizeMaxBytes)
                 {
                     throw new WebSocketException($"a message of more than {MessageSizeMaxBytes} bytes");
                 }

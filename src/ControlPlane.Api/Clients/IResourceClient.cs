@@ -94,6 +94,9 @@ public sealed record ListQuery(string? Namespace = null, string? LabelSelector =
     /// </summary>
     public long? AtRevision { get; init; }
 
+    /// <summary>Whether this is the query of a <see cref="CompactQuery"/>.</summary>
+    public bool IsCompact { get; internal init; }
+
     public static readonly ListQuery All = new();
 }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -14,6 +15,7 @@ internal sealed class NodeAdmission : AdmissionPlugin
 {
     private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
+    private static readonly ConditionalWeakTable<Store.Record, Ipv4Range[]> Parsed = [];
 
     public override bool Handles(in AdmissionTarget target) => target.Resource == Node.Resource && target.WritesObject;
 
@@ -91,18 +93,11 @@ internal sealed class NodeAdmission : AdmissionPlugin
         return null;
     }
 
-    // Avoid parsing the nodes: this must be fast, because the write is retried if any node changes meanwhile.
-    private static List<Ipv4Range> UsedRanges(StoreView view)
-    {
-        var used = new List<Ipv4Range>();
-        foreach (var record in view.Range(Start, End))
-        {
-            var json = record.Value.Span;
-            if (json.IndexOf("podCIDR"u8) < 0) continue;
-            var text = JsonSearch.TextOf(JsonSearch.Find(json, "spec"u8, "podCIDR"u8));
-            if (Ipv4Range.TryParse(text) is { } range) used.Add(range);
-        }
+    // Reads each stored version once: this must be fast, because the write is retried if any node changes meanwhile.
+    private static List<Ipv4Range> UsedRanges(StoreView view) =>
+        [.. view.Range(Start, End).SelectMany(node => Parsed.GetValue(node, RangesOf))];
 
-        return used;
-    }
+    private static Ipv4Range[] RangesOf(Store.Record node) => node.Value.Span.IndexOf("podCIDR"u8) >= 0
+        && Ipv4Range.TryParse(JsonSearch.TextOf(JsonSearch.Find(node.Value.Span, "spec"u8, "podCIDR"u8))) is { } range
+            ? [range] : [];
 }

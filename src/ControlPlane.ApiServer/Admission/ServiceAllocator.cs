@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -16,6 +17,7 @@ internal sealed class ServiceAllocator
 
     private static readonly byte[] Start = ObjectKeys.Prefix(Service.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
+    private static readonly ConditionalWeakTable<Store.Record, Allocations> Parsed = [];
 
     private readonly JsonObject _spec;
     private readonly JsonObject _before;
@@ -199,23 +201,27 @@ internal sealed class ServiceAllocator
     private static bool IsSame(JsonObject left, JsonObject right) =>
         left.Number("port") == right.Number("port") && left.Text("protocol") == right.Text("protocol");
 
-    // Scans all other Services. That is cheap enough: there are at most thousands, and creates are infrequent.
+    // Visits all other Services, but parses each stored version only once.
     private Allocations AllocationsOfOthers(byte[] self)
     {
         var taken = new Allocations([], []);
         foreach (var record in _view.Range(Start, End))
         {
             if (record.Key.Span.SequenceEqual(self)) continue;
-            var spec = StoredObjects.ToDocument(record).Object("spec");
-            if (AddressPool.TryNumber(spec.Text("clusterIP"), out var address)) taken.Addresses.Add(address);
-            if (spec.Number(HealthCheckPort) is { } healthCheck) taken.Ports.Add(healthCheck);
-            foreach (var port in PortsOf(spec))
-            {
-                if (port.Number("nodePort") is > 0 and { } number) taken.Ports.Add(number);
-            }
+            var own = Parsed.GetValue(record, AllocationsOf);
+            foreach (var address in own.Addresses) taken.Addresses.Add(address);
+            foreach (var port in own.Ports) taken.Ports.Add(port);
         }
 
         return taken;
+    }
+
+    private static Allocations AllocationsOf(Store.Record service)
+    {
+        var spec = StoredObjects.ToDocument(service).Object("spec");
+        var ports = PortsOf(spec).Select(port => port.Number("nodePort")).Append(spec.Number(HealthCheckPort));
+        return new(AddressPool.TryNumber(spec.Text("clusterIP"), out var address) ? [address] : [],
+            [.. ports.OfType<long>()]);
     }
 
     private sealed record Allocations(HashSet<long> Addresses, HashSet<long> Ports);

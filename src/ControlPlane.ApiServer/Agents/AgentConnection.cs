@@ -22,13 +22,17 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     private readonly SemaphoreSlim _sending = new(1, 1);
     private int _lastId;
 
+    /// <summary>The nodes that the agent has announced. Only the reading task uses this.</summary>
+    public HashSet<string> Nodes { get; } = [];
+
     /// <summary>Reads messages until the agent disconnects or the server stops.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
         {
             await SendAsync(new AgentStreamMessage { Settings = connections.Settings }, cancellationToken);
-            var buffer = new ArrayBufferWriter<byte>(64 * 1024);
+            // Starts small, because most of a server's streams carry only heartbeats.
+            var buffer = new ArrayBufferWriter<byte>();
             while (await ReadMessageAsync(buffer, cancellationToken) is { } type)
             {
                 if (type == WebSocketMessageType.Text)
@@ -152,7 +156,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     {
         while (true)
         {
-            var read = await socket.ReceiveAsync(buffer.GetMemory(16 * 1024), cancellationToken);
+            var read = await socket.ReceiveAsync(buffer.GetMemory(1024), cancellationToken);
             if (read.MessageType == WebSocketMessageType.Close) return null;
             buffer.Advance(read.Count);
             if (buffer.WrittenCount > MessageBytesMax)

@@ -18,29 +18,26 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     private readonly ConcurrentDictionary<string, AgentConnection> _byNode = new(StringComparer.Ordinal);
     private TaskCompletionSource _changed = NewSource();
 
+    public int NodeCount => _byNode.Count;
+
     /// <summary>Registers the nodes of an agent's hello message. The most recent connection wins.</summary>
     /// <param name="isMore">True to add to the connection's nodes instead of replacing them.</param>
     public void Register(AgentConnection connection, IReadOnlyList<string> nodes, bool isMore)
     {
-        var named = nodes.ToHashSet(StringComparer.Ordinal);
-        foreach (var node in named) _byNode[node] = connection;
-        foreach (var (node, holder) in _byNode)
+        foreach (var node in nodes) _byNode[node] = connection;
+        if (!isMore)
         {
-            if (!isMore && ReferenceEquals(holder, connection) && !named.Contains(node))
-            {
-                _byNode.TryRemove(new(node, holder));
-            }
+            foreach (var gone in connection.Nodes.Except(nodes)) _byNode.TryRemove(new(gone, connection));
+            connection.Nodes.Clear();
         }
 
+        connection.Nodes.UnionWith(nodes);
         Interlocked.Exchange(ref _changed, NewSource()).SetResult();
     }
 
     public void Remove(AgentConnection connection)
     {
-        foreach (var pair in _byNode)
-        {
-            if (ReferenceEquals(pair.Value, connection)) _byNode.TryRemove(pair);
-        }
+        foreach (var node in connection.Nodes) _byNode.TryRemove(new(node, connection));
     }
 
     /// <summary>Returns the connection of a node's agent, or null if it is not connected.</summary>

@@ -156,6 +156,7 @@ public sealed class ApiServerHost : IAsyncDisposable
                 pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>());
             var connections =
                 new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { OnHeartbeat = options.OnHeartbeat };
+            metrics.Add("controlplane_connected_nodes", "Nodes with an agent stream.", () => connections.NodeCount);
             var agents = new AgentStreamEndpoint(connections, stopping.Token);
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
@@ -399,6 +400,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             bodies,
             responses,
             new WatchEndpoint(pipeline, responses, stopping),
+            new CompactEndpoint(pipeline.Context, stopping),
             new AccessReviews(pipeline.Authorizer),
             new NodeRestriction(store, pipeline.Context.Values),
             subresources);

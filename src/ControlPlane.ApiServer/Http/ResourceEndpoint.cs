@@ -29,6 +29,7 @@ internal sealed class ResourceEndpoint(
     RequestBody bodies,
     ResponseWriter responses,
     WatchEndpoint watches,
+    CompactEndpoint compact,
     AccessReviews reviews,
     NodeRestriction nodes,
     IReadOnlyDictionary<string, SubresourceEndpoint> subresources)
@@ -67,7 +68,7 @@ internal sealed class ResourceEndpoint(
         }
 
         if (reviews.Handles(target.Resource)) return ReviewAsync(http, target, caller, cancellationToken);
-        return verb switch
+        return compact.TryServe(http, target, verb) ?? verb switch
         {
             "get" => GetAsync(http, target, cancellationToken),
             "list" => ListAsync(http, target, caller, cancellationToken),

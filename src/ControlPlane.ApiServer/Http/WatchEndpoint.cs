@@ -155,7 +155,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
         }
     }
 
-    private static TimeSpan DurationOf(HttpRequest request)
+    public static TimeSpan DurationOf(HttpRequest request)
     {
         if (request.Number("timeoutSeconds") is > 0 and { } seconds)
         {

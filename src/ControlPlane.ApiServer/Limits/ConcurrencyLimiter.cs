@@ -103,7 +103,9 @@ internal sealed class ConcurrencyLimiter(int seatCount, TimeSpan timeout, TimePr
         {
             client.SeatCount--;
             _inUseCount--;
-            while (_waiting.Count > 0 && _waiting.Where(CanAcquire).MinBy(one => one.SeatCount) is { } next)
+            // Thousands of agents may wait, so stop at the first one that has no seat.
+            while (_waiting.Count > 0 && _inUseCount < seatCount && (_waiting.Find(one => one.SeatCount == 0)
+                ?? _waiting.Where(CanAcquire).MinBy(one => one.SeatCount)) is { } next)
             {
                 Grant(next);
                 var waiter = next.Waiters.First!.Value;

@@ -16,6 +16,8 @@ internal sealed class ObjectReader(PipelineContext context)
     // The time a read waits for a revision that this server has not applied yet.
     private static readonly TimeSpan FutureRevisionTimeout = TimeSpan.FromSeconds(3);
 
+    private readonly PodsByNode _podsByNode = new(context);
+
     /// <exception cref="ApiException">404 if the object does not exist.</exception>
     public async ValueTask<ResourceObject> GetAsync(
         ResourceKey key, Freshness freshness, CancellationToken cancellationToken)
@@ -50,8 +52,15 @@ internal sealed class ObjectReader(PipelineContext context)
             view = await ViewAsync(request.Freshness, cancellationToken);
         }
 
-        var page = List(view, request, prefix, start);
-        if (selection.IsRedacted) return page with { Records = [.. page.Records.Select(PolicyPeers.Redact)] };
+        var candidates = view.Range(start, ObjectKeys.EndOf(prefix));
+        if (selection is { ExactNode: { } node, Namespace: null } && request.Continue is null
+            && request.Freshness.Kind is FreshnessKind.Any or FreshnessKind.Consistent or FreshnessKind.NotOlderThan)
+        {
+            (view, candidates) = await _podsByNode.FindAsync(node, view, cancellationToken);
+        }
+
+        var page = List(view, request, prefix, candidates);
+        if (selection.IsRedacted) return page with { Records = [.. page.Records.Select(NetworkFields.OfPod)] };
         return request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)
             ? page
             : page with { Records = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken) };
@@ -84,7 +93,7 @@ internal sealed class ObjectReader(PipelineContext context)
         context.Conversions.ConvertAsync(
             [.. records.Select(one => view.Get(one.Key.Span)!)], target, cancellationToken);
 
-    private ListPage List(StoreView view, ListRequest request, byte[] prefix, ReadOnlyMemory<byte> start)
+    private ListPage List(StoreView view, ListRequest request, byte[] prefix, IEnumerable<Record> candidates)
     {
         ReadOnlyMemory<byte> end = ObjectKeys.EndOf(prefix);
         var selection = request.Selection;
@@ -99,7 +108,7 @@ internal sealed class ObjectReader(PipelineContext context)
         var countMax = request.CountMax is > 0 and { } limit ? (int)Math.Min(limit, int.MaxValue) : int.MaxValue;
         var records = new List<Record>();
         var damagedCount = 0;
-        foreach (var found in view.Range(start, end))
+        foreach (var found in candidates)
         {
             if (context.Values.Check(selection.Resource, found) is not { } record)
             {

@@ -38,7 +38,8 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
     /// <summary>The sequence the next change will get.</summary>
     public long NextSequence => Volatile.Read(ref _next);
 
-    public int CursorCount => _cursors.Length;
+    /// <summary>Serves the cursors that select one node. They are not added to the feed.</summary>
+    public NodeInboxes Inboxes { get; } = new(startRevision);
 
     /// <summary>True once the CRD was changed or deleted. No more changes are appended.</summary>
     public bool HasEnded => Volatile.Read(ref _hasEnded);
@@ -65,6 +66,7 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
 
         var readByAll = _next;
         Volatile.Write(ref _next, next);
+        Inboxes.Append(changes);
         foreach (var cursor in _cursors)
         {
             foreach (var change in changes)
@@ -94,6 +96,7 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
         // Skip a whole ring's worth of sequences, so that no cursor's position looks valid.
         Volatile.Write(ref _next, _next + Capacity);
         (_first, _sizeBytes) = (_next, 0);
+        Inboxes.Reset(revision);
         foreach (var cursor in _cursors) cursor.Wake();
     }
 

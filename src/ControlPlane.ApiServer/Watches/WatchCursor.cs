@@ -1,3 +1,4 @@
+using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
@@ -16,6 +17,7 @@ internal sealed class WatchCursor : IDisposable
     private readonly ResourceFeed _feed;
     private readonly Signal _signal = new();
     private readonly bool _isOfAnotherHistory;
+    private readonly NodeInboxes.Inbox? _inbox;
     private long _after;
     private long? _position;
     private long _passed;
@@ -28,7 +30,8 @@ internal sealed class WatchCursor : IDisposable
         _after = afterRevision;
         _isOfAnotherHistory = isOfAnotherHistory;
         Selection = selection;
-        feed.Add(this);
+        if (selection.ExactNode is { } node) _inbox = feed.Inboxes.Open(node, Wake);
+        else feed.Add(this);
         feeds.Count(1);
     }
 
@@ -60,6 +63,8 @@ internal sealed class WatchCursor : IDisposable
                 + $" {_feeds.Store.Latest.Revision}: list again");
         }
 
+        if (_inbox is not null && ReadInbox(_inbox, changes)) return;
+
         // Check before reading, so that everything appended before the end is read below.
         var isLast = _feed.HasEnded;
         var count = changes.Count;
@@ -76,8 +81,24 @@ internal sealed class WatchCursor : IDisposable
 
     public void Dispose()
     {
-        _feed.Remove(this);
+        if (_inbox is not null) _feed.Inboxes.Close(_inbox);
+        else _feed.Remove(this);
         _feeds.Count(-1);
+    }
+
+    private bool ReadInbox(NodeInboxes.Inbox inbox, List<SelectedChange> changes)
+    {
+        // Read Processed first: everything processed by then has been delivered.
+        var through = Math.Max(_after, _feeds.Processed);
+        if (_feed.Inboxes.TryDrain(inbox, _after) is not { } delivered) return false;
+        foreach (var change in delivered)
+        {
+            if (change.Revision > _after) Select(change, changes);
+            through = Math.Max(through, change.Revision);
+        }
+
+        (_after, _position) = (through, null);
+        return true;
     }
 
     private bool ReadRing(List<SelectedChange> changes, int countMax)
@@ -110,6 +131,8 @@ internal sealed class WatchCursor : IDisposable
             if (change.Revision > _after) Select(change, changes);
         }
 
+        // The caller waits if none of these changes matched, and the feed only signals new ones.
+        if (position < end) Wake();
         _position = position;
         _after = position == end ? Math.Max(Math.Max(_after, last), processed) : Math.Max(_after, last);
         return true;
@@ -125,9 +148,13 @@ internal sealed class WatchCursor : IDisposable
                 throw ApiErrors.Expired($"too old resource version: {_after} ({compacted.Floor})");
             case ChangesOutcome.Read read:
                 var prefix = ObjectKeys.Prefix(_feed.Resource, null);
+                // All agents of a lost server resume at once, so skip the pods of other nodes without parsing them.
+                var node = Encoding.UTF8.GetBytes(Selection.ExactNode ?? "");
                 foreach (var change in read.Changes)
                 {
                     if (change.Key.Span.StartsWith(prefix)
+                        && (change.Current?.Value.Span.IndexOf(node) >= 0
+                            || change.Previous?.Value.Span.IndexOf(node) >= 0)
                         && ObjectChange.From(_feed.Resource, change, _feeds.Values) is { } seen)
                     {
                         Select(seen, changes);

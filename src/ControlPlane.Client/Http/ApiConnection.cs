@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
@@ -178,7 +179,9 @@ public sealed class ApiConnection : IDisposable
         using var response = await SendAsync(method, pathAndQuery, body, contentType, accept, cancellationToken);
         try
         {
-            return await response.Content.ReadAsByteArrayAsync(cancellationToken);
+            if (!IsGzip(response)) return await response.Content.ReadAsByteArrayAsync(cancellationToken);
+            using var content = new StreamContent(await OpenBodyAsync(response, cancellationToken));
+            return await content.ReadAsByteArrayAsync(cancellationToken);
         }
         catch (Exception error) when (error is HttpRequestException or IOException)
         {
@@ -213,6 +216,16 @@ public sealed class ApiConnection : IDisposable
         _slowHttp.Dispose();
         _http.Dispose();
     }
+
+    /// <summary>Opens a response's body, and decompresses it if necessary.</summary>
+    internal static async Task<Stream> OpenBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)
+    {
+        var body = await response.Content.ReadAsStreamAsync(cancellationToken);
+        return IsGzip(response) ? new GZipStream(body, CompressionMode.Decompress) : body;
+    }
+
+    private static bool IsGzip(HttpResponseMessage response) =>
+        response.Content.Headers.ContentEncoding.Contains("gzip");
 
     private HttpRequestMessage NewRequest(
         HttpMethod method,

@@ -62,9 +62,10 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
         var path = resource.Path(query.Namespace)
             + QueryString.Of(
                 ("watch", "1"), ("allowWatchBookmarks", "true"), ("resourceVersion", afterRevision.ToString()),
-                ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector));
+                ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector),
+                (CompactQuery.Parameter, query.IsCompact ? "1" : null));
         using var response = await connection.SendAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);
-        await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
+        await using var body = await ApiConnection.OpenBodyAsync(response, cancellationToken);
         using var watched = new IdleTimeoutReader(body, connection.Time, cancellationToken);
         await foreach (var line in WatchReader.LinesAsync(watched.ReadAsync))
         {
@@ -179,6 +180,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
                 + QueryString.Of(
                     ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector),
                     ("limit", pageSize?.ToString()), ("continue", next),
+                    (CompactQuery.Parameter, query.IsCompact ? "1" : null),
                     ("resourceVersion", at), ("resourceVersionMatch", at is null ? null : "Exact"));
             var page = await connection.FetchAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);
             var (pageRevision, pageNext) = ReadPage(resource, page, items);

@@ -38,6 +38,10 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
         return informer;
     }
 
+    /// <summary>Starts an informer whose objects may have only the fields that pod networking needs.</summary>
+    public Informer Watch(CompactQuery compact, Func<CacheChange, bool>? isRelevant = null) =>
+        Watch(compact.Resource, compact.Query, isRelevant);
+
     /// <summary>Starts an informer for one object, which need not exist.</summary>
     public Informer Watch(ResourceKey key) =>
         Watch(key.Resource, new(key.Namespace, FieldSelector: $"metadata.name={key.Name}"));

@@ -13,7 +13,8 @@ namespace ControlPlane.Controllers.Nodes;
 
 /// <summary>
 /// Tracks each node's last heartbeat by this server's clock, so that clock skew on a node cannot mark it dead. A new
-/// leader starts with no history and gives every node a full grace period.
+/// leader starts with no history and gives every node a full grace period, which it extends while agents are still
+/// reconnecting.
 /// </summary>
 internal sealed class HeartbeatTracker : IController
 {
@@ -21,6 +22,9 @@ internal sealed class HeartbeatTracker : IController
     private readonly TimeProvider _time;
     private readonly NodeOptions _options;
     private readonly Informer _nodes;
+
+    // When one of the nodes that existed at the start of this term last reported for the first time.
+    private long _lastReturnTicks;
 
     public HeartbeatTracker(ControllerContext context, NodeOptions options)
     {
@@ -41,7 +45,7 @@ internal sealed class HeartbeatTracker : IController
         var suspects = _health.Where(health => !health.Value.IsHealthy || health.Value.LastSeenAt <= threshold)
             .Select(health => health.Key).Order(StringComparer.Ordinal);
         return NodeLifecycle.Sweep(world, suspects, _nodes.Cache.Count, _options,
-            name => _health.GetValueOrDefault(name)?.LastSeenAt ?? world.Now);
+            name => _health.TryGetValue(name, out var health) ? DeemedSeenAt(health) : world.Now);
     }
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -61,7 +65,7 @@ internal sealed class HeartbeatTracker : IController
         var (now, rejected) = (_time.GetUtcNow(), new List<int>());
         for (var index = 0; index < heartbeat.Nodes.Count; index++)
         {
-            if (_health.TryGetValue(heartbeat.Nodes[index], out var health)) health.LastSeenAt = now;
+            if (_health.TryGetValue(heartbeat.Nodes[index], out var health)) Report(health, now);
             if (health is not { IsReady: true, IsRenewalRequested: false }) rejected.Add(index);
         }
 
@@ -79,7 +83,10 @@ internal sealed class HeartbeatTracker : IController
         // An agent that claims the node's name touches the Lease and waits to see whether a live agent renews it.
         health.IsRenewalRequested = change.New is null
             || (change.Old is not null && change.Old.As<Lease>().Spec == change.New.As<Lease>().Spec);
-        if (!health.IsRenewalRequested) health.LastSeenAt = _time.GetUtcNow();
+        if (!health.IsRenewalRequested && (change.Old is not null || !health.IsAwaited))
+        {
+            Report(health, _time.GetUtcNow());
+        }
     }
 
     private void OnNode(CacheChange change)
@@ -90,14 +97,28 @@ internal sealed class HeartbeatTracker : IController
             return;
         }
 
-        var health = _health.GetOrAdd(change.New.Name, _ => new() { LastSeenAt = _time.GetUtcNow() });
+        var health = _health.GetOrAdd(change.New.Name,
+            _ => new() { LastSeenAt = _time.GetUtcNow(), IsAwaited = node.IsReady && !_nodes.HasSynced });
         health.IsReady = node.IsReady;
         health.IsHealthy = node.IsReady && NodeTaints.IsHealthy(node);
         // Only the node updates its heartbeat time. Conditions written by this server and labels set by clients do not
         // prove liveness.
         if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) == HeartbeatOf(node)) return;
-        health.LastSeenAt = _time.GetUtcNow();
+        Report(health, _time.GetUtcNow());
     }
+
+    private void Report(NodeHealth health, DateTimeOffset now)
+    {
+        health.LastSeenAt = now;
+        if (health.IsAwaited) Volatile.Write(ref _lastReturnTicks, now.UtcTicks);
+        health.IsAwaited = false;
+    }
+
+    // After a restart, the handshakes of thousands of agents can outlast the grace period. So no node times out until
+    // none has returned for half of it. Normally all return within a quarter, which delays nothing.
+    private DateTimeOffset DeemedSeenAt(NodeHealth health) => new(
+        Math.Max(health.LastSeenAt.UtcTicks, Volatile.Read(ref _lastReturnTicks) - (_options.GracePeriod.Ticks / 2)),
+        TimeSpan.Zero);
 
     private static DateTimeOffset? HeartbeatOf(Node node) => node.Status.Conditions.Find("Ready")?.LastHeartbeatTime;
 
@@ -111,6 +132,9 @@ internal sealed class HeartbeatTracker : IController
             get => new(Volatile.Read(ref _lastSeenTicks), TimeSpan.Zero);
             set => Volatile.Write(ref _lastSeenTicks, value.UtcTicks);
         }
+
+        /// <summary>Whether the node was ready when this term began, and has not reported since.</summary>
+        public bool IsAwaited { get; set; }
 
         public bool IsReady { get; set; }
 

@@ -22,13 +22,16 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     private readonly DeadlineQueue _deadlines;
     private readonly TimeProvider _time;
     private readonly TimeSpan _runTime;
+    private readonly Func<Pod, string>? _addressOf;
 
     /// <param name="runTime">The default run time of pods with restart policy Never or OnFailure.</param>
-    public SimulatedRuntime(DeadlineQueue deadlines, TimeProvider time, TimeSpan runTime)
+    public SimulatedRuntime(
+        DeadlineQueue deadlines, TimeProvider time, TimeSpan runTime, Func<Pod, string>? addressOf = null)
     {
         _deadlines = deadlines;
         _time = time;
         _runTime = runTime;
+        _addressOf = addressOf;
     }
 
     public string Scheme => "simulated";
@@ -83,7 +86,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
 
     public IEnumerable<Pod> PersistedPods() => [];
 
-    public string AddressOf(Pod pod, string node) => node;
+    public string AddressOf(Pod pod, string node) => _addressOf?.Invoke(pod) ?? node;
 
     public void Release(Pod pod)
     {

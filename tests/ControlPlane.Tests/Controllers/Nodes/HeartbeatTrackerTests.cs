@@ -57,6 +57,42 @@ public sealed class HeartbeatTrackerTests
         await running;
     }
 
+    [Theory]
+    [InlineData(2, 40)]
+    [InlineData(15, 95)]
+    public async Task A_new_leader_waits_for_a_silent_node_only_while_others_return(int gapSeconds, int lostAt)
+    {
+        var time = new FakeTimeProvider();
+        var api = new TestApi(time);
+        for (var index = 0; index <= 5; index++)
+        {
+            api.Create(Node.Resource, JsonNode.Parse(
+                $$"""{"metadata":{"name":"n{{index}}"},"status":{"conditions":[{{Ready}}]} }""")!.AsObject());
+        }
+
+        var informers = new InformerSet(api, time, NullLogger.Instance);
+        var heartbeats = new HeartbeatTracker(
+            new(api, informers, new(api, time, NullLogger.Instance), time, NullLogger.Instance),
+            new() { RenewalsPerSecondMax = 0.1, GracePeriod = TimeSpan.FromSeconds(40) });
+        informers.For(Pod.Resource);
+        using var stop = new CancellationTokenSource();
+        var running = informers.RunAsync(stop.Token);
+        foreach (var informer in informers.All) await informer.WhenSynced(TestContext.Current.CancellationToken);
+
+        for (var second = 1; second <= lostAt; second++)
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            var returned = Enumerable.Range(1, Math.Min(5, second / gapSeconds)).Select(index => $"n{index}");
+            heartbeats.OnHeartbeat(new(time.GetUtcNow(), 0, [.. returned]));
+            var plan = heartbeats.Sweep(new CacheWorld([.. informers.All], time.GetUtcNow()));
+            Assert.Equal(second < lostAt ? [] : ["n0"],
+                plan.Steps.OfType<PlanStep.Patch>().Select(patch => patch.Key.Name).Distinct());
+        }
+
+        await stop.CancelAsync();
+        await running;
+    }
+
     private static List<string> Describe(Plan plan) =>
     [
         $"again after {plan.ReconcileAfter}",

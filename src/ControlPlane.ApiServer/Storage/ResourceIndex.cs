@@ -1,0 +1,54 @@
+using ControlPlane.Api.Resources;
+using ControlPlane.Store;
+using ControlPlane.Store.States;
+using ControlPlane.Store.Watches;
+
+namespace ControlPlane.ApiServer.Storage;
+
+/// <summary>
+/// State that is derived from all objects of a resource. It catches up from the store's history when it is used, so it
+/// costs nothing in between. Not thread-safe.
+/// </summary>
+internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueValidator values)
+{
+    private const int ChangesPerRead = 1024;
+
+    private readonly byte[] _prefix = ObjectKeys.Prefix(resource, null);
+
+    /// <summary>The revision that the state reflects, or -1 until it is built.</summary>
+    public long Revision { get; private set; } = -1;
+
+    /// <summary>Catches up with a view. Does nothing for an older one.</summary>
+    public void Advance(StoreView view)
+    {
+        while (Revision < view.Revision.Value)
+        {
+            if (Revision < 0 || view.ReadChanges(new(Revision), ChangesPerRead) is not ChangesOutcome.Read read)
+            {
+                Revision = -1;
+                Reset(view.Revision.Value);
+                foreach (var record in view.Range(_prefix, ObjectKeys.EndOf(_prefix)))
+                {
+                    Apply(record.Key.Span, values.Check(resource, record), record.Modified.Value);
+                }
+
+                Revision = view.Revision.Value;
+                return;
+            }
+
+            foreach (var (revision, key, current, _) in read.Changes)
+            {
+                if (!key.Span.StartsWith(_prefix)) continue;
+                Apply(key.Span, current is null ? null : values.Check(resource, current), revision.Value);
+            }
+
+            Revision = read.Through.Value;
+        }
+    }
+
+    /// <summary>Clears the state. All objects that exist at the revision are applied next.</summary>
+    protected abstract void Reset(long revision);
+
+    /// <param name="record">Null if the object was deleted or is invalid.</param>
+    protected abstract void Apply(ReadOnlySpan<byte> key, Record? record, long revision);
+}

@@ -1,0 +1,192 @@
+using System.Text;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Watches;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Store;
+using ControlPlane.Store.Commands;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace ControlPlane.Tests.ApiServer.Watches;
+
+/// <summary>Compares the lists and watches that are specialized for agents with the general ones.</summary>
+public sealed class AgentWatchTests : IAsyncLifetime
+{
+    private readonly ServerFixture _server = new();
+    private readonly Random _random = new((int)PropertyTest.Seed);
+    private readonly CancellationTokenSource _timeout = new(2 * ServerFixture.Deadline);
+    private readonly List<ApiConnection> _connections = [];
+
+    private long Revision => _server.Store.Latest.Revision.Value;
+
+    public ValueTask InitializeAsync() => _server.InitializeAsync();
+
+    [Fact]
+    public async Task The_pods_of_a_node_are_listed_and_watched_like_those_with_a_label()
+    {
+        ListQuery[] queries = [new(FieldSelector: "spec.nodeName=n1"), new(LabelSelector: "on=n1")];
+        await using var feeds = new WatchFeeds(_server.Store, new(NullLogger.Instance));
+        var (start, cursors) = (Revision, OpenAfter(Revision));
+        for (var round = 0; round < 60; round++)
+        {
+            // Large pods overflow the inbox.
+            var padding = new string('x', round % 20 == 7 ? 400_000 : 0);
+            for (var count = padding == "" ? _random.Next(20) : 30; count > 0; count--)
+            {
+                var node = _random.GetItems(["", "n1", "n1", "n10"], 1)[0];
+                await WriteAsync(Pod.Resource, $"p{_random.Next(9)}", $"\"on\":\"{node}\"",
+                    _random.Next(5) == 0 ? null : $$""" "spec":{"nodeName":"{{node}}","hostname":"{{padding}}"} """);
+            }
+
+            if (round % 6 == 5) cursors = OpenAfter(_random.NextInt64(start, Revision));
+            Assert.Equal(await ReadAsync(cursors[1]), await ReadAsync(cursors[0]));
+            Assert.Equal(await ListAsync(queries[1]), await ListAsync(queries[0]));
+        }
+
+        Assert.NotEmpty(await ReadAsync(OpenAfter(start)[0]));
+
+        WatchCursor[] OpenAfter(long revision) =>
+            Array.ConvertAll(queries, query => feeds.Open(Selection.Of(Pod.Resource, query), revision));
+
+        async Task<IEnumerable<long>> ListAsync(ListQuery query) =>
+            (await _server.Host.Client.ListAsync(Pod.Resource, query, _timeout.Token)).Items
+                .Select(pod => pod.ResourceVersion);
+    }
+
+    [Fact]
+    public async Task A_watch_gets_a_match_that_follows_many_other_changes()
+    {
+        await using var feeds = new WatchFeeds(_server.Store, new(NullLogger.Instance));
+        using var cursor = feeds.Open(Selection.Parse(Pod.Resource, null, "n=9", null), Revision);
+        for (var n = 0; n < 10; n++) await WriteAsync(Pod.Resource, $"p{n}", $"\"n\":\"{n}\"", "\"spec\":{}");
+        while (feeds.Processed < Revision) await Task.Run(static () => { }, _timeout.Token);
+
+        var changes = new List<SelectedChange>();
+        while (changes.Count == 0)
+        {
+            await cursor.WaitAsync().AsTask().WaitAsync(_timeout.Token);
+            cursor.Read(changes, countMax: 2);
+        }
+
+        Assert.Equal("p9", Assert.Single(changes).Change.Name);
+    }
+
+    [Fact]
+    public async Task A_compact_watch_that_alternates_between_servers_reaches_the_state_of_an_ordinary_list()
+    {
+        await using var other = await ApiServerHost.StartAsync(ServerFixture.Options(), _server.Store, default);
+        await other.Ready;
+        HttpResourceClient[] agents = [Connect(_server.Host), Connect(other)];
+        var (query, known, after) = (CompactQuery.Nodes.Query, new Dictionary<string, ResourceObject>(), 0L);
+        foreach (var agent in agents) after = (await agent.ListAsync(Node.Resource, query, _timeout.Token)).Revision;
+        for (var round = 0; round < 30; round++)
+        {
+            var (agent, writing) = (agents[_random.Next(2)], WriteNodesAsync(agents[round % 2], $"end{round}"));
+            await foreach (var step in agent.WatchAsync(Node.Resource, query, after, _timeout.Token))
+            {
+                if (step.Type == WatchEventType.Deleted) known.Remove(step.Object!.Name);
+                else if (step.Object is { } node) known[node.Name] = node;
+                after = step.Revision;
+                if (step.Object?.Name == $"end{round}") break;
+            }
+
+            await writing;
+            var ordinary = await agent.ListAsync(Node.Resource, new(null, query.LabelSelector), _timeout.Token);
+            var compact = await agent.ListAsync(Node.Resource, query, _timeout.Token);
+            Assert.Equal(Routes(ordinary.Items), Routes(known.Values));
+            Assert.Equal(Routes(ordinary.Items), Routes(compact.Items));
+            Assert.All(compact.Items, node => Assert.Null(node.As<Node>().Metadata.Labels));
+        }
+
+        static IEnumerable<(string, string?)> Routes(IEnumerable<ResourceObject> nodes) =>
+            nodes.Select(node => (node.Name, node.As<Node>().Spec.PodCIDR)).Order();
+    }
+
+    [Fact]
+    public async Task A_compact_watch_omits_other_fields_and_their_changes()
+    {
+        var (agent, query) = (Connect(_server.Host), CompactQuery.EndpointSlices.Query);
+        await WriteSliceAsync("a", "east");
+        var list = await agent.ListAsync(EndpointSlice.Resource, query, _timeout.Token);
+        await WriteSliceAsync("a", "west");
+        await WriteSliceAsync("b", "west");
+
+        var first = await agent.WatchAsync(EndpointSlice.Resource, query, list.Revision, _timeout.Token).FirstAsync();
+
+        var slice = first.Object!.As<EndpointSlice>();
+        Assert.Equal(("b", "web", "h", null),
+            (slice.Metadata.Name, slice.ServiceName, slice.Endpoints[0].Hostname, slice.Endpoints[0].Zone));
+
+        Task WriteSliceAsync(string name, string zone) => WriteAsync(EndpointSlice.Resource, name,
+            "\"kubernetes.io/service-name\":\"web\"", $$""" "endpoints":[{"hostname":"h","zone":"{{zone}}"}] """);
+    }
+
+    [Theory]
+    [InlineData(ServerFixture.NodeToken, 1, 410)]
+    [InlineData(ServerFixture.NodeToken, 1_000_000, 410)]
+    [InlineData(ServerFixture.NobodyToken, 1, 403)]
+    public async Task A_compact_watch_needs_permission_and_a_known_revision(string token, long after, int code)
+    {
+        var events = Connect(_server.Host, token).WatchAsync(Node.Resource, CompactQuery.Nodes.Query, after, default);
+        var error = await Assert.ThrowsAsync<ApiException>(async () => await events.FirstAsync(_timeout.Token));
+        Assert.Equal(code, error.Status.Code);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var connection in _connections) connection.Dispose();
+        await _server.DisposeAsync();
+        _timeout.Dispose();
+    }
+
+    private HttpResourceClient Connect(ApiServerHost host, string token = ServerFixture.NodeToken)
+    {
+        _connections.Add(new(new ClientConfig { Servers = [host.Addresses[0]], BearerToken = () => token }));
+        return new(_connections[^1]);
+    }
+
+    private async Task WriteNodesAsync(HttpResourceClient agent, string last)
+    {
+        for (var count = _random.Next(12); count > 0; count--)
+        {
+            // A list advances one server's table, so that the servers' batches differ.
+            if (_random.Next(4) == 0) await agent.ListAsync(Node.Resource, CompactQuery.Nodes.Query, _timeout.Token);
+            await WriteAsync(Node.Resource, $"n{_random.Next(4)}",
+                $"\"{Node.SimulatedLabel}\":\"{(_random.Next(4) == 0 ? "true" : "no")}\"",
+                _random.Next(4) == 0 ? null : $$""" "spec":{"podCIDR":"10.0.{{_random.Next(2)}}.0/24"} """);
+        }
+
+        await WriteAsync(Node.Resource, last, "", "\"spec\":{}");
+    }
+
+    /// <param name="fields">Null deletes the object.</param>
+    private async Task WriteAsync(ResourceDescriptor resource, string name, string labels, string? fields)
+    {
+        var key = ObjectKeys.Of(resource, resource.IsNamespaced ? "a" : null, name);
+        var json = $"{{\"apiVersion\":\"{resource.Kind.ApiVersion}\",\"kind\":\"{resource.Kind.Kind}\","
+            + $"\"metadata\":{{\"name\":\"{name}\",\"labels\":{{{labels}}}}},{fields?.Trim()}}}";
+        Operation write = fields is null
+            ? new Operation.Delete(key, null) : new Operation.Put(key, Encoding.UTF8.GetBytes(json), LeaseId.None);
+        await _server.Store.ProposeAsync(new Transaction([], [write], []), _timeout.Token);
+    }
+
+    private async Task<List<(WatchEventType, long)>> ReadAsync(WatchCursor cursor)
+    {
+        var changes = new List<SelectedChange>();
+        while (cursor.Revision < Revision)
+        {
+            _timeout.Token.ThrowIfCancellationRequested();
+            await Task.Yield();
+            cursor.Read(changes, countMax: 16);
+        }
+
+        return changes.ConvertAll(change => (change.Type, change.Revision));
+    }
+}
