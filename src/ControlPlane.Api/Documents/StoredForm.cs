@@ -88,6 +88,16 @@ public static class StoredForm
         IBufferWriter<byte> output, ReadOnlySpan<byte> stored, long resourceVersion)
     {
         var member = VersionMember(stored, resourceVersion, stackalloc byte[VersionMemberSizeMax], out var at);
+        // A connection takes its lock twice for each write, so prefer a single one.
+        if (output.GetSpan() is var free && free.Length >= stored.Length + member.Length)
+        {
+            stored[..at].CopyTo(free);
+            member.CopyTo(free[at..]);
+            stored[at..].CopyTo(free[(at + member.Length)..]);
+            output.Advance(stored.Length + member.Length);
+            return;
+        }
+
         output.Write(stored[..at]);
         output.Write(member);
         output.Write(stored[at..]);

@@ -122,7 +122,7 @@ internal sealed class CompactFeed(CompactTable table, IReplicatedStore store, Ti
         await _gate.WaitAsync(cancellationToken);
         try
         {
-            table.Advance(store.Latest);
+            await table.AdvanceAsync(store.Latest);
             if (table.BuiltAt > _log.Floor || (table.HasChanges && _publishing is null)) Publish();
             return use();
         }

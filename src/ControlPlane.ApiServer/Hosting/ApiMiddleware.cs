@@ -75,7 +75,7 @@ internal sealed partial class ApiMiddleware(
     private async Task<ApiStatus?> WriteErrorAsync(HttpContext http, Exception exception)
     {
         if (exception is ConnectionResetException or ConnectionAbortedException
-            || (exception is OperationCanceledException && http.RequestAborted.IsCancellationRequested))
+            || (exception is OperationCanceledException or IOException && http.RequestAborted.IsCancellationRequested))
         {
             // The client disconnected. 499 is only recorded in metrics.
             if (!http.Response.HasStarted) http.Response.StatusCode = 499;

@@ -30,15 +30,9 @@ using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.ApiServer.Usage;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Https;
-using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -47,9 +41,6 @@ namespace ControlPlane.ApiServer.Hosting;
 /// <summary>A running API server.</summary>
 public sealed class ApiServerHost : IAsyncDisposable
 {
-    // client-go multiplexes all of a process's requests, including watches, over one connection.
-    private const int StreamsPerConnection = 1000;
-
     private readonly WebApplication _app;
     private readonly ApiPipeline _pipeline;
     private readonly CancellationTokenSource _stopping;
@@ -144,7 +135,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         var logging = options.Logging ?? NullLoggerFactory.Instance;
         // Initializing the kinds and Kestrel takes about equally long, so do both in parallel.
         var preparing = Task.Run(() => PreparePipeline(options, store), cancellationToken);
-        var app = Build(options, preparing, logging, stopping.Token);
+        var app = KestrelSetup.Build(options, preparing, logging, stopping.Token);
         var metrics = new MetricsPage("ControlPlane.Wal", "ControlPlane.Controllers");
         var pipeline = await preparing;
         metrics.AddPipeline(pipeline);
@@ -221,7 +212,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         _ = KindTable.RulesOf(Namespace.Resource);
         var options = new ApiServerOptions { Listen = [] };
         var never = new TaskCompletionSource<ApiPipeline>();
-        using var app = Build(options, never.Task, NullLoggerFactory.Instance, CancellationToken.None);
+        using var app = KestrelSetup.Build(options, never.Task, NullLoggerFactory.Instance, CancellationToken.None);
         _ = app.Services.GetRequiredService<IServer>();
     }
 
@@ -298,60 +289,6 @@ public sealed class ApiServerHost : IAsyncDisposable
         };
         _ = KindTable.RulesOf(Namespace.Resource);
         return pipeline;
-    }
-
-    private static WebApplication Build(
-        ApiServerOptions options, Task<ApiPipeline> pipeline, ILoggerFactory logging, CancellationToken stopping)
-    {
-        // The empty builder reads no configuration files or environment variables and has no console logger, so only
-        // the options affect the server, and it starts quickly.
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
-        // Socket completions already run on the thread pool. With Kestrel's additional I/O queues, each watch flush
-        // waits behind all queued requests, and watches lag by seconds under heavy write load.
-        builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
-        builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ConnectionBuffers>();
-        builder.Services.AddSingleton<IHostLifetime, NoSignals>();
-        builder.Services.AddSingleton(logging);
-        builder.Services.AddRoutingCore();
-        builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
-        builder.Services.AddSignalR().AddMessagePackProtocol();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
-        return builder.Build();
-    }
-
-    private static void Listen(KestrelServerOptions kestrel, ApiServerOptions options)
-    {
-        kestrel.AddServerHeader = false;
-        kestrel.Limits.MaxRequestBodySize = RequestBody.DrainedSizeMax;
-        kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
-        kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(3);
-        // A watch client can be suspended for minutes and then resume. Its cost to the server is bounded.
-        kestrel.Limits.MinResponseDataRate = null;
-        kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
-        kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
-        foreach (var endpoint in options.Listen)
-        {
-            kestrel.Listen(endpoint, listen =>
-            {
-                listen.Protocols = options.ServerCertificate is null
-                    ? HttpProtocols.Http1
-                    : HttpProtocols.Http1AndHttp2;
-                if (options.ServerCertificate is not { } certificate) return;
-                listen.UseHttps(new HttpsConnectionAdapterOptions
-                {
-                    ServerCertificate = certificate.Current,
-                    OnAuthenticate = (_, tls) =>
-                    {
-                        tls.ServerCertificateContext = certificate.Context;
-                        tls.CertificateChainPolicy = options.ClientTrust?.NewPolicy() ?? Trust.Only([]);
-                    },
-                    ClientCertificateMode = options.ClientTrust is null
-                        ? ClientCertificateMode.NoCertificate
-                        : ClientCertificateMode.AllowCertificate,
-                });
-            });
-        }
     }
 
     private static ApiMiddleware Compose(

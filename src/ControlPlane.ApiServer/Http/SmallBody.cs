@@ -26,7 +26,7 @@ internal sealed class SmallBody
     public static async Task<SmallBody> ReadAsync(HttpContext http)
     {
         if (http.Request.ContentLength == 0) return new([]);
-        var bytes = new byte[SizeMax + 1];
+        var bytes = new byte[Math.Min(http.Request.ContentLength ?? SizeMax, SizeMax) + 1];
         var length = await http.Request.Body.ReadAtLeastAsync(
             bytes, bytes.Length, throwOnEndOfStream: false, http.RequestAborted);
         if (length > SizeMax) throw ApiErrors.TooLarge($"Request entity too large: limit is {SizeMax}");

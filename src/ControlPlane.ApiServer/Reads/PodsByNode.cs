@@ -23,7 +23,7 @@ internal sealed class PodsByNode(PipelineContext context) : ResourceIndex(Pod.Re
         try
         {
             if (view.Revision.Value < Revision) view = context.Store.Latest;
-            Advance(view);
+            await AdvanceAsync(view);
             var keys = (_keysByNode.GetValueOrDefault(node) ?? []).Order(StringComparer.Ordinal).ToList();
             return (view, keys.Select(key => view.Get(Encoding.UTF8.GetBytes(key))).OfType<Record>());
         }

@@ -13,10 +13,20 @@ internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueVa
 {
     private const int ChangesPerRead = 1024;
 
+    // Catching up with more can take seconds, and Raft needs the thread pool.
+    private const int InlineRevisionsMax = 20_000;
+
     private readonly byte[] _prefix = ObjectKeys.Prefix(resource, null);
 
     /// <summary>The revision that the state reflects, or -1 until it is built.</summary>
     public long Revision { get; private set; } = -1;
+
+    /// <summary>Like <see cref="Advance"/>, but on a separate thread if the view is far ahead.</summary>
+    public async ValueTask AdvanceAsync(StoreView view)
+    {
+        if (view.Revision.Value - Revision <= InlineRevisionsMax) Advance(view);
+        else await Task.Factory.StartNew(() => Advance(view), TaskCreationOptions.LongRunning);
+    }
 
     /// <summary>Catches up with a view. Does nothing for an older one.</summary>
     public void Advance(StoreView view)

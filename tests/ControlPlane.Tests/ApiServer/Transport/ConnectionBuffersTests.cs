@@ -1,6 +1,6 @@
-using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Transport;
 
-namespace ControlPlane.Tests.ApiServer.Hosting;
+namespace ControlPlane.Tests.ApiServer.Transport;
 
 public sealed class ConnectionBuffersTests
 {

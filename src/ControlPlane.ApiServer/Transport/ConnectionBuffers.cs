@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 
-namespace ControlPlane.ApiServer.Hosting;
+namespace ControlPlane.ApiServer.Transport;
 
 /// <summary>
 /// The memory pool for connection I/O. Kestrel encrypts and sends each buffer separately, and its default buffers are 4

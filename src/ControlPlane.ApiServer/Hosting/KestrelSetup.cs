@@ -1,0 +1,85 @@
+using System.Net.Security;
+using ControlPlane.ApiServer.Http;
+using ControlPlane.ApiServer.Live;
+using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Transport;
+using ControlPlane.Replica;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.ApiServer.Hosting;
+
+/// <summary>Configures the API's web server: listeners, TLS, connection limits and services.</summary>
+internal static class KestrelSetup
+{
+    // client-go multiplexes all of a process's requests, including watches, over one connection.
+    private const int StreamsPerConnection = 1000;
+
+    public static WebApplication Build(
+        ApiServerOptions options, Task<ApiPipeline> pipeline, ILoggerFactory logging, CancellationToken stopping)
+    {
+        // The empty builder reads no configuration files or environment variables and has no console logger, so only
+        // the options affect the server, and it starts quickly.
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        var buffers = new ConnectionBuffers();
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options, buffers));
+        // Socket completions already run on the thread pool. With Kestrel's additional I/O queues, each watch flush
+        // waits behind all queued requests, and watches lag by seconds under heavy write load.
+        builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(buffers);
+        builder.Services.AddSingleton<IHostLifetime, NoSignals>();
+        builder.Services.AddSingleton(logging);
+        builder.Services.AddRoutingCore();
+        builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
+        builder.Services.AddSignalR().AddMessagePackProtocol();
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
+        return builder.Build();
+    }
+
+    private static void Listen(KestrelServerOptions kestrel, ApiServerOptions options, ConnectionBuffers buffers)
+    {
+        kestrel.AddServerHeader = false;
+        kestrel.Limits.MaxRequestBodySize = RequestBody.DrainedSizeMax;
+        kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
+        kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(3);
+        // A watch client can be suspended for minutes and then resume. Its cost to the server is bounded.
+        kestrel.Limits.MinResponseDataRate = null;
+        kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
+        kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
+        var handshakes = new HandshakeQueue(Math.Max(1, Environment.ProcessorCount / 4), TimeProvider.System);
+        foreach (var endpoint in options.Listen)
+        {
+            kestrel.Listen(endpoint, listen =>
+            {
+                listen.Protocols = options.ServerCertificate is null
+                    ? HttpProtocols.Http1
+                    : HttpProtocols.Http1AndHttp2;
+                if (options.ServerCertificate is not { } certificate) return;
+                listen.Use(handshakes.InvokeAsync);
+                listen.UseHttps(new HttpsConnectionAdapterOptions
+                {
+                    ServerCertificate = certificate.Current,
+                    OnAuthenticate = (_, tls) =>
+                    {
+                        tls.ServerCertificateContext = certificate.Context;
+                        tls.CertificateChainPolicy = options.ClientTrust?.NewPolicy() ?? Trust.Only([]);
+                    },
+                    ClientCertificateMode = options.ClientTrust is null
+                        ? ClientCertificateMode.NoCertificate
+                        : ClientCertificateMode.AllowCertificate,
+                });
+                listen.Use(next => connection =>
+                    connection.Features.Get<ISslStreamFeature>()!.SslStream is var tls
+                        && tls.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
+                        ? WriteCoalescing.InvokeAsync(connection, next, tls, buffers) : next(connection));
+            });
+        }
+    }
+}

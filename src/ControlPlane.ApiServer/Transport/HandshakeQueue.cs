@@ -1,0 +1,53 @@
+using System.Threading.RateLimiting;
+using Microsoft.AspNetCore.Connections;
+
+namespace ControlPlane.ApiServer.Transport;
+
+/// <summary>
+/// Connection middleware that starts only a few TLS handshakes per pass through the thread pool's queue. Each takes
+/// milliseconds of CPU, so a reconnect storm would otherwise delay Raft's heartbeats by seconds (ADR 117).
+/// </summary>
+internal sealed class HandshakeQueue(int concurrency, TimeProvider time)
+{
+    /// <summary>How long a connection may stay silent. The same as Kestrel's handshake timeout.</summary>
+    public static readonly TimeSpan HelloTimeout = TimeSpan.FromSeconds(10);
+
+    // Newest first, because the oldest clients are about to time out. File descriptors bound the queue.
+    private readonly ConcurrencyLimiter _permits = new(new()
+    {
+        PermitLimit = concurrency,
+        QueueLimit = int.MaxValue,
+        QueueProcessingOrder = QueueProcessingOrder.NewestFirst,
+    });
+
+    /// <param name="next">The TLS middleware.</param>
+    public async Task InvokeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        if (await TryAcquireAsync(connection) is not { } permit) return;
+        Task serving;
+        using (permit)
+        {
+            await Task.Yield();
+            // Returns as soon as it has to wait for the client, so a slow client holds no permit.
+            serving = next(connection);
+        }
+
+        await serving;
+    }
+
+    /// <returns>Null if the client disconnected or sent nothing.</returns>
+    private async Task<RateLimitLease?> TryAcquireAsync(ConnectionContext connection)
+    {
+        try
+        {
+            using var timeout = new CancellationTokenSource(HelloTimeout, time);
+            var hello = await connection.Transport.Input.ReadAsync(timeout.Token);
+            connection.Transport.Input.AdvanceTo(hello.Buffer.Start);
+            return hello.IsCompleted ? null : await _permits.AcquireAsync(1, connection.ConnectionClosed);
+        }
+        catch (Exception closed) when (closed is OperationCanceledException or IOException)
+        {
+            return null;
+        }
+    }
+}

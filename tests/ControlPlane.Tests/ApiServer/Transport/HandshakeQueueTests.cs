@@ -1,0 +1,47 @@
+using ControlPlane.ApiServer.Transport;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.ApiServer.Transport;
+
+public sealed class HandshakeQueueTests
+{
+    private readonly FakeTimeProvider _time = new();
+
+    [Fact]
+    public async Task The_newest_waiting_connection_goes_first_and_a_closed_one_is_dropped()
+    {
+        var (queue, order) = (new HandshakeQueue(1, _time), new List<int>());
+        using var busy = new ManualResetEventSlim();
+        var connections = Enumerable.Range(0, 4).Select(_ => new PipeConnection()).ToList();
+        foreach (var connection in connections) await connection.SendAsync();
+        var serving = connections.Select((connection, number) => queue.InvokeAsync(connection, async started =>
+        {
+            Assert.True(busy.Wait(ServerFixture.Deadline));
+            order.Add(number);
+            Assert.Equal(5, (await started.Transport.Input.ReadAsync()).Buffer.Length);
+        })).ToList();
+
+        connections[2].Abort();
+        await serving[2].WaitAsync(ServerFixture.Deadline);
+        busy.Set();
+        await Task.WhenAll(serving).WaitAsync(ServerFixture.Deadline);
+
+        Assert.Equal([0, 3, 1], order);
+    }
+
+    [Fact]
+    public async Task Silent_and_stalled_clients_delay_nobody()
+    {
+        var (queue, stall) = (new HandshakeQueue(1, _time), new TaskCompletionSource());
+        PipeConnection silent = new(), stalled = new(), healthy = new();
+        await Task.WhenAll(stalled.SendAsync(), healthy.SendAsync());
+        var waiting = queue.InvokeAsync(silent, _ => throw new InvalidOperationException("nothing was sent"));
+        var stalling = queue.InvokeAsync(stalled, _ => stall.Task);
+
+        await queue.InvokeAsync(healthy, _ => Task.CompletedTask).WaitAsync(ServerFixture.Deadline);
+
+        Assert.False(waiting.IsCompleted || stalling.IsCompleted);
+        _time.Advance(HandshakeQueue.HelloTimeout);
+        await waiting.WaitAsync(ServerFixture.Deadline);
+    }
+}
