@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
 namespace ControlPlane.Client.Configuration;
@@ -28,6 +29,12 @@ public sealed record ClientConfig
     /// Returns the client certificate with its private key. Called for each new connection to allow rotation. Optional.
     /// </summary>
     public Func<X509Certificate2>? ClientCertificate { get; init; }
+
+    /// <summary>
+    /// Returns <see cref="ClientCertificate"/> with its chain, which each handshake otherwise builds again. It is not
+    /// called for each connection, so its owner must reconnect after a rotation. Optional.
+    /// </summary>
+    public Func<SslStreamCertificateContext>? ClientCertificateContext { get; init; }
 
     /// <summary>Returns the bearer token. Called for each request to allow rotation. Optional.</summary>
     public Func<string>? BearerToken { get; init; }

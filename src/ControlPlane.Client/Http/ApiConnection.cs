@@ -31,11 +31,15 @@ public sealed class ApiConnection : IDisposable
     private readonly ClientConfig _config;
     private readonly bool _hasOwnHandlers;
     private readonly TimeProvider _time;
+    private readonly FailoverGate _failover = new();
     private volatile HttpMessageInvoker _http;
     private volatile HttpMessageInvoker _slowHttp;
     private HttpMessageInvoker[] _replaced = [];
     private volatile Uri[] _servers;
     private int _current;
+
+    // Set while the open connection belongs to _slowHttp, so that the next request does not dial again.
+    private volatile bool _usesSlowHttp;
 
     /// <summary>Creates a connection.</summary>
     /// <param name="config">The servers and credentials.</param>
@@ -108,38 +112,12 @@ public sealed class ApiConnection : IDisposable
         CancellationToken cancellationToken = default)
     {
         var isRead = method == HttpMethod.Get;
-        var unreachable = 0;
-        var (isSlow, hasTimedOut) = (false, false);
         for (var attempt = 1; ; attempt++)
         {
-            var at = Volatile.Read(ref _current);
+            var (response, server, at, failures) = await SendToAnyServerAsync(
+                method, to => NewRequest(method, to, pathAndQuery, body, contentType, accept), cancellationToken);
+            attempt += failures;
             var servers = _servers;
-            var server = servers[at % servers.Length];
-            using var request = NewRequest(method, server, pathAndQuery, body, contentType, accept);
-            HttpResponseMessage response;
-            try
-            {
-                response = await SendOnceAsync(isSlow ? _slowHttp : _http, request, cancellationToken);
-            }
-            catch (HttpRequestException error)
-            {
-                var wasSent = !IsConnectionFailure(error);
-                if (wasSent && !isRead) throw Unreachable(server, method, wasSent, error);
-                hasTimedOut |= error.InnerException is OperationCanceledException;
-                // Try each server once, and once more with the longer timeout if any timed out. Callers handle further
-                // retries.
-                if (++unreachable >= servers.Length)
-                {
-                    if (!hasTimedOut || isSlow) throw Unreachable(server, method, wasSent, error);
-                    (isSlow, unreachable) = (true, 0);
-                }
-
-                FailOver(at);
-                OnWaiting?.Invoke($"{server.Authority} is not responding, trying {CurrentServer.Authority}");
-                continue;
-            }
-
-            unreachable = 0;
             foreach (var warning in response.Headers.Warning) OnWarning?.Invoke(Unquote(warning.Text));
             if (response.IsSuccessStatusCode) return response;
             using (response)
@@ -226,6 +204,73 @@ public sealed class ApiConnection : IDisposable
 
     private static bool IsGzip(HttpResponseMessage response) =>
         response.Content.Headers.ContentEncoding.Contains("gzip");
+
+    /// <summary>
+    /// Tries each server once, and once more with the longer timeout if any timed out. Callers handle further retries.
+    /// </summary>
+    private async Task<(HttpResponseMessage Response, Uri Server, int Index, int Failures)> SendToAnyServerAsync(
+        HttpMethod method, Func<Uri, HttpRequestMessage> newRequest, CancellationToken cancellationToken)
+    {
+        var (isSearching, hasTimedOut) = (false, false);
+        HttpRequestException? outage = null;
+        try
+        {
+            for (var failures = 0; ;)
+            {
+                if (!isSearching && _failover.Search is { } search
+                    && await search.WaitAsync(cancellationToken) is { } failure)
+                {
+                    throw Unreachable(CurrentServer, method, wasSent: false, failure);
+                }
+
+                var (at, servers) = (Volatile.Read(ref _current), _servers);
+                var (server, isSlow) = (servers[at % servers.Length], _usesSlowHttp || failures >= servers.Length);
+                using var request = newRequest(server);
+                try
+                {
+                    var sending = SendOnceAsync(isSlow ? _slowHttp : _http, request, cancellationToken);
+                    if (isSearching && await OutlastsConnectingAsync(sending, isSlow))
+                    {
+                        (isSearching, _usesSlowHttp) = (false, isSlow);
+                        _failover.End(null);
+                    }
+
+                    var response = await sending;
+                    if (isSearching) _usesSlowHttp = isSlow;
+                    return (response, server, at, failures);
+                }
+                catch (HttpRequestException error)
+                {
+                    _usesSlowHttp = false;
+                    var wasSent = !IsConnectionFailure(error);
+                    if (wasSent && method != HttpMethod.Get) throw Unreachable(server, method, wasSent, error);
+                    hasTimedOut |= error.InnerException is OperationCanceledException;
+                    if (++failures >= servers.Length * (hasTimedOut ? 2 : 1))
+                    {
+                        if (!wasSent) outage = error;
+                        throw Unreachable(server, method, wasSent, error);
+                    }
+
+                    isSearching = isSearching || _failover.TryBegin();
+                    if (!isSearching) continue;
+                    FailOver(at);
+                    OnWaiting?.Invoke($"{server.Authority} is not responding, trying {CurrentServer.Authority}");
+                }
+            }
+        }
+        finally
+        {
+            if (isSearching) _failover.End(outage);
+        }
+    }
+
+    // Such a request has reached its server, and may be a long poll.
+    private async Task<bool> OutlastsConnectingAsync(Task sending, bool isSlow)
+    {
+        await sending.WaitAsync((isSlow ? SlowConnectTimeout : ConnectTimeout) * 1.2, _time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return !sending.IsCompleted;
+    }
 
     private HttpRequestMessage NewRequest(
         HttpMethod method,

@@ -16,7 +16,11 @@ public static class ClientTls
     {
         var tls = config.SkipsServerVerification ? AcceptingAnyServer() : Trusting(config.CurrentAuthorities);
         tls.TargetHost = config.ServerName;
-        if (config.ClientCertificate is { } certificate)
+        if (config is { ClientCertificate: not null, ClientCertificateContext: { } context })
+        {
+            tls.ClientCertificateContext = context();
+        }
+        else if (config.ClientCertificate is { } certificate)
         {
             // Offer the certificate even if the server does not list its CA as acceptable.
             tls.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate();

@@ -149,7 +149,7 @@ public sealed class Informer
             {
                 if (mustList)
                 {
-                    Replace(await _client.ListAsync(Resource, _query, cancellationToken));
+                    await ListAsync(cancellationToken);
                     mustList = false;
                     _synced.TrySetResult();
                 }
@@ -174,6 +174,15 @@ public sealed class Informer
                 return;
             }
         }
+    }
+
+    private async Task ListAsync(CancellationToken cancellationToken)
+    {
+        // Indexing more can take seconds, which is too long to block a thread of the pool.
+        const int InlineItemsMax = 4000;
+        var list = await _client.ListAsync(Resource, _query, cancellationToken);
+        if (list.Items.Count <= InlineItemsMax) Replace(list);
+        else await Task.Factory.StartNew(() => Replace(list), TaskCreationOptions.LongRunning);
     }
 
     private async Task WatchAsync(CancellationToken cancellationToken)

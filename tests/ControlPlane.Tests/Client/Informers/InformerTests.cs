@@ -40,6 +40,18 @@ public sealed class InformerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_large_list_is_indexed_outside_the_thread_pool_before_the_watch_starts()
+    {
+        var isOnPool = new HashSet<bool>();
+        _informer.OnChange(_ => isOnPool.Add(Thread.CurrentThread.IsThreadPoolThread));
+        _client.WillList(5, [.. Enumerable.Range(0, 5000).Select(number => Pod($"p{number}", 3))]);
+        Start();
+
+        Assert.Equal(["list", "watch 5"], [await NextRequestAsync(), await NextRequestAsync()]);
+        Assert.Equal((5000, false), (_informer.Cache.Count, isOnPool.Single()));
+    }
+
+    [Fact]
     public async Task A_names_only_informer_delivers_whole_objects()
     {
         _client.WillList(5, Pod("a", 3), Pod("b", 4), Pod("c", 5));
