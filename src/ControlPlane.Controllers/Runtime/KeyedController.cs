@@ -14,6 +14,10 @@ namespace ControlPlane.Controllers.Runtime;
 internal abstract class KeyedController<TKey>(ControllerContext context, string name, int workers)
     : IController, IQueueWorker where TKey : notnull
 {
+    // A key that needs no write never awaits. Above this backlog, as at the start of a term, workers yield after each
+    // key, or they would occupy the thread pool for so long that the leader misses its heartbeats.
+    private const int BacklogMin = 16;
+
     // Conflicts are retried after 5 ms. A cap of ten minutes would take too long to notice a raised quota.
     private static readonly Backoff FailureBackoff = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMinutes(1), 0.1);
 
@@ -56,6 +60,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     {
         while (true)
         {
+            if (Queue.Count > BacklogMin) await Task.Yield();
             TKey key;
             try
             {

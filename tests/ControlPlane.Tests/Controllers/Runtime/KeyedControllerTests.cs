@@ -26,6 +26,27 @@ public sealed class KeyedControllerTests
         await running;
     }
 
+    [Fact]
+    public async Task A_backlog_is_not_processed_on_the_thread_that_starts_the_controller()
+    {
+        var api = new TestApi(TimeProvider.System);
+        var controller = new FailingController(
+            new(api, new(api, TimeProvider.System, NullLogger.Instance),
+                new(api, TimeProvider.System, NullLogger.Instance), TimeProvider.System, NullLogger.Instance),
+            failures: 0, hasCallback: false);
+        for (var key = 0; key < 100; key++) controller.Wake($"{key}");
+        using var stop = new CancellationTokenSource();
+
+        var (running, attempts) = await Task.Factory.StartNew(
+            () => (controller.RunAsync(stop.Token), controller.Attempts), CancellationToken.None,
+            TaskCreationOptions.None, new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler);
+
+        Assert.Equal(0, attempts);
+        await controller.Succeeded.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+        await stop.CancelAsync();
+        await running;
+    }
+
     private sealed class FailingController(ControllerContext context, int failures, bool hasCallback)
         : KeyedController<string>(context, "stubborn", workers: 1)
     {
@@ -48,7 +69,7 @@ public sealed class KeyedControllerTests
                 return Task.FromResult(hasCallback ? SyncResult.Failed(Delays.Enqueue) : SyncResult.Failed());
             }
 
-            _succeeded.SetResult();
+            _succeeded.TrySetResult();
             return Task.FromResult(SyncResult.Done());
         }
     }
