@@ -17,6 +17,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
@@ -340,7 +341,8 @@ public sealed class AgentHost : IAsyncDisposable
         Servers = options.Servers,
         OnServersKnown = options.OnServersKnown,
         WhenRegistered = _nodeStatus.WhenRegistered,
-        OnHeartbeatAck = _nodeStatus.OnHeartbeatAck,
+        OnHeartbeatAck = (Action<BeatAnswer>)_nodeStatus.OnHeartbeatAck + options.PollInterval.OnHeartbeatAck,
+        DiscoveryInterval = options.PollInterval,
         ConnectAsync = options.ConnectStreamAsync,
         Status = new(options.DataDirectory, options.Client, options.Time),
         Time = options.Time,

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.WebSockets;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
@@ -93,6 +94,9 @@ public sealed record AgentOptions
     /// if the configured server dies.
     /// </summary>
     public Action<ImmutableArray<Uri>> OnServersKnown { get; init; } = _ => { };
+
+    /// <summary>Shared with the host's own periodic requests.</summary>
+    public PollInterval PollInterval { get; init; } = new();
 
     /// <summary>
     /// Opens a WebSocket to a <c>wss://</c> or <c>ws://</c> URL with the agent's credentials. If null, connects without

@@ -16,9 +16,6 @@ namespace ControlPlane.Agent.Streams;
 /// </summary>
 internal sealed class AgentStreams : IAsyncDisposable
 {
-    // The maximum delay before connecting to a new server. Logs remain available through the others.
-    private static readonly TimeSpan DiscoveryInterval = TimeSpan.FromSeconds(10);
-
     private readonly StreamSettings _settings;
     private readonly IReadOnlyList<string> _nodes;
     private readonly LogHandler _logs;
@@ -67,7 +64,7 @@ internal sealed class AgentStreams : IAsyncDisposable
                 _servers = await DiscoverAsync(cancellationToken);
                 _settings.OnServersKnown([.. _servers]);
                 await ConnectAsync();
-                await Task.Delay(DiscoveryInterval, _settings.Time, cancellationToken);
+                await Task.Delay(_settings.DiscoveryInterval.Current, _settings.Time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

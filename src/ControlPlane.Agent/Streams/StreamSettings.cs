@@ -28,6 +28,9 @@ internal sealed record StreamSettings
     /// <summary>Called with each heartbeat response, on any thread.</summary>
     public required Action<BeatAnswer> OnHeartbeatAck { get; init; }
 
+    /// <summary>The maximum delay before connecting to a new server.</summary>
+    public required PollInterval DiscoveryInterval { get; init; }
+
     public required AgentStatusReader Status { get; init; }
 
     public required TimeProvider Time { get; init; }

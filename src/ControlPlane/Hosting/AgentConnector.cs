@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using ControlPlane.Agent;
+using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -14,14 +15,18 @@ namespace ControlPlane.Hosting;
 /// </summary>
 internal sealed class AgentConnector : IAsyncDisposable
 {
+    // Long, because a stream cannot fail over, and a restarted server has a queue of handshakes.
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(30);
+
     private readonly ApiConnection _connection;
     private readonly ClientConfig _config;
     private readonly CancellationTokenSource _stopping = new();
+    private readonly PollInterval _pollInterval;
     private readonly Task _renewal;
 
     public AgentConnector(NodeCredentials credentials, ILogger logger)
     {
-        _config = credentials.Config;
+        (_config, _pollInterval) = (credentials.Config, credentials.PollInterval);
         _connection = new ApiConnection(_config);
         Client = new HttpResourceClient(_connection);
         _renewal = credentials.RenewAsync(_connection, logger, _stopping.Token);
@@ -36,6 +41,7 @@ internal sealed class AgentConnector : IAsyncDisposable
         DataDirectory = dataDirectory,
         Servers = _config.Servers,
         ConnectStreamAsync = ConnectAsync,
+        PollInterval = _pollInterval,
         OnServersKnown = servers => _connection.LearnServers(servers),
     };
 
@@ -51,7 +57,7 @@ internal sealed class AgentConnector : IAsyncDisposable
     {
         // A handler per socket picks up rotated CAs. An upgraded connection outlives its handler.
         using var http = new HttpMessageInvoker(
-            new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(15), SslOptions = ClientTls.Of(_config) });
+            new SocketsHttpHandler { ConnectTimeout = ConnectTimeout, SslOptions = ClientTls.Of(_config) });
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
 

@@ -2,11 +2,13 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Security;
@@ -24,14 +26,12 @@ internal sealed class NodeCredentials
     // Renewal starts two thirds into a one-year lifetime, which leaves four months for retries.
     private static readonly TimeSpan RenewalRetryInterval = TimeSpan.FromHours(1);
 
-    // How soon an agent notices a rotation. 1,000 agents cause 100 small requests per second.
-    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(30);
 
     private readonly string? _path;
     private readonly NodeScope _scope;
     private readonly TimeProvider _time;
-    private volatile X509Certificate2 _certificate;
+    private readonly RenewableCertificate _certificate;
     private volatile ClusterTrust? _trust;
     private long? _renewalAttemptedAt;
 
@@ -40,10 +40,11 @@ internal sealed class NodeCredentials
         _path = path;
         _scope = scope;
         _time = time;
-        _certificate = config.ClientCertificate!();
+        _certificate = new(config.ClientCertificate!());
         Config = config with
         {
-            ClientCertificate = () => _certificate,
+            ClientCertificate = () => _certificate.Current,
+            ClientCertificateContext = () => _certificate.Context,
             BearerToken = null,
             Trust = () => _trust,
             UserAgent = "controlplane-agent",
@@ -52,6 +53,9 @@ internal sealed class NodeCredentials
 
     /// <summary>The client configuration. Each new connection uses the current certificate.</summary>
     public ClientConfig Config { get; }
+
+    /// <summary>How soon the agent notices a rotation.</summary>
+    public PollInterval PollInterval { get; } = new();
 
     /// <summary>
     /// Loads the stored certificate. Returns null if it is missing, has expired or is for other nodes.
@@ -127,7 +131,7 @@ internal sealed class NodeCredentials
                 }
             }
 
-            await Task.Delay(PollInterval, _time, cancellationToken)
+            await Task.Delay(PollInterval.Current, _time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -153,7 +157,7 @@ internal sealed class NodeCredentials
         trust.Authorities.ImportFromPem(keys.Text("authorities"));
         var hasOtherAuthorities = !trust.Authorities.SequenceEqual(Config.CurrentAuthorities);
         if (!hasOtherAuthorities && trust.TokenKeyId == _trust?.TokenKeyId) return false;
-        if (hasOtherAuthorities) Save(_path, _scope, Config with { Trust = () => trust }, _certificate);
+        if (hasOtherAuthorities) Save(_path, _scope, Config with { Trust = () => trust }, _certificate.Current);
         _trust = trust;
         if (hasOtherAuthorities) connection.Reconnect();
         return true;
@@ -162,7 +166,7 @@ internal sealed class NodeCredentials
     private async Task<bool> RenewIfDueAsync(
         ApiConnection connection, ILogger logger, CancellationToken cancellationToken)
     {
-        var present = _certificate;
+        var present = _certificate.Current;
         var isRotated = _trust is { Authorities: [var active, ..] } && active.Subject != present.Issuer;
         // The interval also applies after a success, because every certificate looks old to a clock that is ahead.
         var isAged = _time.GetUtcNow() >= present.NotAfter - ((present.NotAfter - present.NotBefore) / 3)
@@ -171,7 +175,7 @@ internal sealed class NodeCredentials
         _renewalAttemptedAt = _time.GetTimestamp();
         var renewed = await RequestAsync(connection, null, _scope, _time, cancellationToken);
         Save(_path, _scope, Config, renewed);
-        _certificate = renewed;
+        _certificate.Replace(renewed);
         connection.Reconnect();
         logger.LogInformation("the certificate of {Nodes} was renewed until {End:yyyy-MM-dd}",
             _scope, renewed.NotAfter.ToUniversalTime());
@@ -184,10 +188,16 @@ internal sealed class NodeCredentials
         var remedy = _path is null ? "Restart this process to get a new one" : $"Delete {_path} and restart the agent "
             + $"with a token from `controlplane token create --node {_scope}`; its pods keep running";
         if (failure is ApiException) return $"was revoked. {remedy}";
-        if (failure is OperationCanceledException) return null;
+        if (failure is OperationCanceledException
+            || failure.InnerException is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
+        {
+            return null;
+        }
+
+        var present = _certificate.Current;
         if (failure is not ServerUnreachableException)
         {
-            return $"expires on {_certificate.NotAfter:yyyy-MM-dd} and could not be renewed yet: {failure.Message}";
+            return $"expires on {present.NotAfter:yyyy-MM-dd} and could not be renewed yet: {failure.Message}";
         }
 
         try
@@ -197,8 +207,8 @@ internal sealed class NodeCredentials
             var trusted = new X509Certificate2Collection();
             trusted.ImportFromPem(Encoding.UTF8.GetString(
                 await anonymous.FetchAsync(HttpMethod.Get, "/cacerts", cancellationToken: cancellationToken)));
-            return trusted.All(one => one.Subject != _certificate.Issuer) ? $"is from a retired CA. {remedy}"
-                : LeafPolicy.IsValidAt(_certificate, _time.GetUtcNow()) ? null : $"is not valid today. {remedy}";
+            return trusted.All(one => one.Subject != present.Issuer) ? $"is from a retired CA. {remedy}"
+                : LeafPolicy.IsValidAt(present, _time.GetUtcNow()) ? null : $"is not valid today. {remedy}";
         }
         catch (Exception outage) when (outage is IOException or ApiException or OperationCanceledException)
         {
