@@ -14,9 +14,18 @@ internal static class IdleGc
     // Less garbage than this is not worth a pause.
     private const long GarbageBytesMin = 100_000_000;
 
+    // A server that allocates less than this per interval has no users, so much less garbage is worth a pause.
+    private const long QuietAllocationBytes = 1_000_000, QuietGarbageBytesMin = 4_000_000;
+
     // The pause is about 0.4 s per live gigabyte, and a leader that stalls for 0.5 s loses leadership. Larger heaps are
     // left to the runtime.
     private const long LiveBytesMax = 600_000_000;
+
+    /// <param name="recentBytes">Allocated in the last interval.</param>
+    /// <param name="garbageBytes">Allocated since the last collection by this class.</param>
+    public static bool IsDue(long recentBytes, long garbageBytes, long heapBytes) =>
+        (recentBytes <= IdleAllocationBytes && garbageBytes >= GarbageBytesMin)
+        || (recentBytes <= QuietAllocationBytes && garbageBytes >= Math.Max(QuietGarbageBytesMin, heapBytes / 3));
 
     public static async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -28,7 +37,7 @@ internal static class IdleGc
             {
                 var before = allocated;
                 allocated = GC.GetTotalAllocatedBytes();
-                if (allocated - before > IdleAllocationBytes || allocated - collected < GarbageBytesMin) continue;
+                if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false))) continue;
                 collected = allocated;
                 // Only a full GC measures the live size. A background one pauses for a few milliseconds and finishes by
                 // the next tick.

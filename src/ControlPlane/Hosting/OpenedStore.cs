@@ -74,6 +74,8 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
             return await ReplicaHost.OpenAsync(defaults with
             {
                 HistoryDuration = settings.HistoryDuration ?? defaults.HistoryDuration,
+                HistoryBytes = settings.HistoryBytes ?? defaults.HistoryBytes,
+                ElectionTicks = (int?)(settings.ElectionTimeout / defaults.Tick) ?? defaults.ElectionTicks,
                 SnapshotEntries = snapshotEntries,
                 // Retaining more entries than one snapshot interval would only lengthen replay.
                 KeptEntries = (int)Math.Min(defaults.KeptEntries, snapshotEntries),

@@ -83,6 +83,8 @@ internal static class ServerCommand
             NodeLoss = NodeLossSettings.Of(given),
             Ranges = RangesOf(given[ServerFlags.ClusterCidr], given[ServerFlags.NodeMaskSize],
                 given[ServerFlags.ServiceRange]),
+            ElectionTimeout = given[ServerFlags.ElectionTimeout] is { } timeout ? ElectionTimeoutOf(timeout) : null,
+            HistoryBytes = Bytes(given, ServerFlags.HistoryBytes),
             HistoryDuration = given[ServerFlags.History] is { } history
                 ? Durations.Parse(history, ServerFlags.History.Flag)
                 : null,
@@ -111,6 +113,11 @@ internal static class ServerCommand
         log.LogInformation("stopping (Ctrl-C again to force)");
         return ExitCode.Success;
     }
+
+    // An election can take twice this long, and must end before the waiting requests time out after 10 s.
+    private static TimeSpan ElectionTimeoutOf(string text) =>
+        Durations.Parse(text, ServerFlags.ElectionTimeout.Flag) is { TotalSeconds: >= 0.5 and <= 4 } timeout ? timeout
+            : throw new UsageException($"--election-timeout: \"{text}\" is out of range; use a value from 500ms to 4s");
 
     private static bool IsNew(string text) => text switch
     {
@@ -162,6 +169,22 @@ internal static class ServerCommand
         if (settings is { KeyFile: not null, Etcd: not null })
         {
             throw new UsageException("--encryption-key-file has no effect with --etcd-servers; encrypt etcd's disks");
+        }
+
+        // With less, one large write would expire the watches that are keeping up.
+        if (settings.HistoryBytes < 16 << 20)
+        {
+            throw new UsageException($"--history-bytes: {settings.HistoryBytes} is too small; use at least 16Mi");
+        }
+
+        if (settings is { HistoryBytes: not null, Etcd: not null })
+        {
+            throw new UsageException("--history-bytes has no effect with --etcd-servers; use --history");
+        }
+
+        if (settings is { ElectionTimeout: not null, Etcd: not null })
+        {
+            throw new UsageException("--election-timeout has no effect with --etcd-servers; pass it to etcd");
         }
 
         if (settings.IsNewCluster && settings.Members is null)

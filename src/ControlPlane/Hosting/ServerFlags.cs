@@ -115,6 +115,13 @@ internal static class ServerFlags
     public static readonly Setting History = Table.Add(
         "history", "DURATION", "Retention of old revisions for watches and lists (default 10m).");
 
+    public static readonly Setting HistoryBytes = Table.Add(
+        "history-bytes", "BYTES", "Memory for old revisions; above it, they expire early (default 256Mi).");
+
+    public static readonly Setting ElectionTimeout = Table.Add(
+        "election-timeout", "DURATION",
+        "How long the leader may be silent before an election, from 500ms (the default) to 4s.");
+
     public static readonly Setting SnapshotEntries = Table.Add(
         "snapshot-entries", "N",
         "Number of Raft entries after which a snapshot is written and the log is compacted (default 100000).");

@@ -81,6 +81,12 @@ internal sealed record ServerSettings(
     /// <summary>The retention of old revisions, or null for the default.</summary>
     public TimeSpan? HistoryDuration { get; init; }
 
+    /// <summary>See <see cref="ReplicaOptions.HistoryBytes"/>. Null for the default.</summary>
+    public long? HistoryBytes { get; init; }
+
+    /// <summary>See <see cref="ReplicaOptions.ElectionTicks"/>. Null for the default.</summary>
+    public TimeSpan? ElectionTimeout { get; init; }
+
     /// <summary>See <see cref="ReplicaOptions.PeerAdvertise"/>.</summary>
     public string? PeerAdvertise { get; init; }
 

@@ -1,0 +1,17 @@
+using ControlPlane.Hosting;
+
+namespace ControlPlane.Tests.Hosting;
+
+public sealed class IdleGcTests
+{
+    [Theory]
+    [InlineData(0, 20, 25, true)]
+    [InlineData(0, 1, 2, false)]
+    [InlineData(0, 20, 500, false)]
+    [InlineData(5, 20, 25, false)]
+    [InlineData(5, 200, 900, true)]
+    [InlineData(80, 200, 300, false)]
+    public void The_quieter_the_server_the_less_garbage_is_worth_a_pause(
+        long recentMiB, long garbageMiB, long heapMiB, bool isDue) =>
+        Assert.Equal(isDue, IdleGc.IsDue(recentMiB << 20, garbageMiB << 20, heapMiB << 20));
+}
