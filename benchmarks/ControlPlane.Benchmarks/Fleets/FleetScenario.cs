@@ -23,9 +23,9 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     // An agent's ordinary watches: pods, volumes, NetworkPolicies and the feature switches.
     private const int WatchesPerNode = 4;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(6);
-
     private int _deploymentCount;
+
+    private TimeSpan Timeout => TimeSpan.FromSeconds(180 + (nodeCount / 7));
 
     private IEnumerable<int> Running => Enumerable.Range(0, servers.Count).Where(servers.IsRunning);
 
@@ -162,7 +162,7 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     });
 
     /// <param name="check">Returns null when done, and otherwise the current state.</param>
-    private static async Task WaitAsync(Func<Task<string?>> check)
+    private async Task WaitAsync(Func<Task<string?>> check)
     {
         var (clock, reportedAt) = (Stopwatch.StartNew(), TimeSpan.Zero);
         while (true)
