@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
@@ -26,6 +27,21 @@ public sealed class StoredFormTests
     public void The_revision_is_written_into_metadata(string stored, string expected) =>
         Assert.Equal(
             expected, Encoding.UTF8.GetString(StoredForm.WithResourceVersion(Encoding.UTF8.GetBytes(stored), 42)));
+
+    [Theory]
+    [InlineData("""{"apiVersion":"v1","kind":"A","metadata":{"name":"a"},"spec":{}}""", long.MaxValue)]
+    [InlineData("""{"apiVersion":"v1","kind":"A","metadata":{}}""", 1)]
+    public void The_written_bytes_do_not_depend_on_the_free_space_in_the_buffer(string json, long revision)
+    {
+        var stored = Encoding.UTF8.GetBytes(json);
+        var expected = StoredForm.WithResourceVersion(stored, revision);
+        for (var capacity = 1; capacity <= expected.Length + 1; capacity++)
+        {
+            var output = new ArrayBufferWriter<byte>(capacity);
+            StoredForm.WriteWithResourceVersion(output, stored, revision);
+            Assert.Equal(expected, output.WrittenSpan.ToArray());
+        }
+    }
 
     [Fact]
     public void A_document_without_metadata_gets_an_empty_one()
