@@ -74,10 +74,9 @@ internal sealed partial class ApiMiddleware(
 
     private async Task<ApiStatus?> WriteErrorAsync(HttpContext http, Exception exception)
     {
-        if (exception is ConnectionResetException or ConnectionAbortedException
-            || (exception is OperationCanceledException or IOException && http.RequestAborted.IsCancellationRequested))
+        if (IsDisconnect(http, exception))
         {
-            // The client disconnected. 499 is only recorded in metrics.
+            // 499 is only recorded in metrics.
             if (!http.Response.HasStarted) http.Response.StatusCode = 499;
             return null;
         }
@@ -105,6 +104,28 @@ internal sealed partial class ApiMiddleware(
 
         await responses.WriteAsync(http, status);
         return status;
+    }
+
+    private static bool IsDisconnect(HttpContext http, Exception exception) => exception switch
+    {
+        ConnectionResetException or ConnectionAbortedException => true,
+        OperationCanceledException or BadHttpRequestException => http.RequestAborted.IsCancellationRequested,
+        IOException => http.RequestAborted.IsCancellationRequested || IsBodyAborted(http.Request),
+        _ => false,
+    };
+
+    // When an HTTP/2 stream is reset, a read of its body can fail before RequestAborted is canceled.
+    private static bool IsBodyAborted(HttpRequest request)
+    {
+        try
+        {
+            if (request.BodyReader.TryRead(out var read)) request.BodyReader.AdvanceTo(read.Buffer.Start);
+            return false;
+        }
+        catch (Exception failure)
+        {
+            return failure is IOException and not BadHttpRequestException;
+        }
     }
 
     private ApiStatus Unexpected(HttpContext http, Exception exception)
