@@ -63,6 +63,12 @@ public sealed class ApiConnection : IDisposable
 
     public ClientConfig Config => _config;
 
+    /// <summary>
+    /// Incomplete from the time that a request reached no server until a later one gets a response. Waiting for it
+    /// sends no request.
+    /// </summary>
+    public Task WhenReachable => _failover.WhenReachable;
+
     /// <summary>The clock for all delays and timeouts.</summary>
     internal TimeProvider Time => _time;
 
@@ -206,7 +212,8 @@ public sealed class ApiConnection : IDisposable
         response.Content.Headers.ContentEncoding.Contains("gzip");
 
     /// <summary>
-    /// Tries each server once, and once more with the longer timeout if any timed out. Callers handle further retries.
+    /// Tries each server once, and once more with the longer timeout if any timed out. If that fails too, later
+    /// requests skip the short timeout until a server responds. Callers handle further retries.
     /// </summary>
     private async Task<(HttpResponseMessage Response, Uri Server, int Index, int Failures)> SendToAnyServerAsync(
         HttpMethod method, Func<Uri, HttpRequestMessage> newRequest, CancellationToken cancellationToken)
@@ -223,8 +230,11 @@ public sealed class ApiConnection : IDisposable
                     throw Unreachable(CurrentServer, method, wasSent: false, failure);
                 }
 
+                var isTimingOut = _failover.IsTimingOut;
+                if (isTimingOut && !isSearching && !(isSearching = _failover.TryBegin())) continue;
                 var (at, servers) = (Volatile.Read(ref _current), _servers);
-                var (server, isSlow) = (servers[at % servers.Length], _usesSlowHttp || failures >= servers.Length);
+                var server = servers[at % servers.Length];
+                var isSlow = _usesSlowHttp || isTimingOut || failures >= servers.Length;
                 using var request = newRequest(server);
                 try
                 {
@@ -232,11 +242,13 @@ public sealed class ApiConnection : IDisposable
                     if (isSearching && await OutlastsConnectingAsync(sending, isSlow))
                     {
                         (isSearching, _usesSlowHttp) = (false, isSlow);
+                        _failover.OnReached();
                         _failover.End(null);
                     }
 
                     var response = await sending;
                     if (isSearching) _usesSlowHttp = isSlow;
+                    _failover.OnReached();
                     return (response, server, at, failures);
                 }
                 catch (HttpRequestException error)
@@ -245,7 +257,7 @@ public sealed class ApiConnection : IDisposable
                     var wasSent = !IsConnectionFailure(error);
                     if (wasSent && method != HttpMethod.Get) throw Unreachable(server, method, wasSent, error);
                     hasTimedOut |= error.InnerException is OperationCanceledException;
-                    if (++failures >= servers.Length * (hasTimedOut ? 2 : 1))
+                    if (++failures >= servers.Length * (hasTimedOut && !isTimingOut ? 2 : 1))
                     {
                         if (!wasSent) outage = error;
                         throw Unreachable(server, method, wasSent, error);
@@ -260,6 +272,7 @@ public sealed class ApiConnection : IDisposable
         }
         finally
         {
+            if (outage is not null) _failover.OnUnreachable(hasTimedOut);
             if (isSearching) _failover.End(outage);
         }
     }

@@ -13,9 +13,11 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
+using ControlPlane.Hosting;
 using ControlPlane.Replica;
 using ControlPlane.Security;
 using ControlPlane.Tests.ApiServer;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using PkiDirectory = ControlPlane.Security.PkiDirectory;
 
@@ -201,6 +203,25 @@ public sealed class JoiningTests : IAsyncLifetime
             _identity.Nodes.IssueNode(new NodeScope("n"), request)).Message, StringComparison.Ordinal);
         Assert.Contains("not a PEM certificate request", Assert.Throws<FormatException>(() =>
             _identity.Nodes.IssueNode(new NodeScope("n"), "no")).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_stream_is_not_dialed_during_an_outage_until_the_API_reaches_a_server()
+    {
+        await JoinAsync("agent", "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
+        var (directory, down) = (Path.Combine(_directory, "agent"), $"127.0.0.1:{Scratch.FreePorts(1)[0]}");
+        await using var connector = new AgentConnector(
+            NodeCredentials.Open(directory, new("worker-1"), $"https://{down}", _time)!, NullLogger.Instance);
+        var api = connector.Client.Connection;
+        await Assert.ThrowsAsync<ServerUnreachableException>(() => api.FetchAsync(HttpMethod.Get, "/version"));
+
+        // A dial fails on this scheme before it awaits anything.
+        var dial = connector.Options(directory).ConnectStreamAsync!(new($"none://{down}"), CancellationToken.None);
+        Assert.False(dial.IsCompleted);
+
+        api.LearnServers(_host.Addresses);
+        await api.FetchAsync(HttpMethod.Get, "/version");
+        await Assert.ThrowsAsync<ArgumentException>(() => dial.WaitAsync(ServerFixture.Deadline));
     }
 
     private async Task<NodeCredentials> JoinAsync(string directory, string nodes, string token)
