@@ -251,6 +251,12 @@ public sealed class ApiConnection : IDisposable
                     _failover.OnReached();
                     return (response, server, at, failures);
                 }
+                catch (OperationCanceledException) when (_failover.IsTimingOut)
+                {
+                    // Otherwise callers whose deadlines are shorter than a dial would never leave a dead server.
+                    FailOver(at);
+                    throw;
+                }
                 catch (HttpRequestException error)
                 {
                     _usesSlowHttp = false;

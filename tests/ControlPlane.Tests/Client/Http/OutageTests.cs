@@ -58,6 +58,16 @@ public sealed class OutageTests : IDisposable
         Assert.Equal(3, _servers.Dials.Count);
     }
 
+    [Fact]
+    public async Task After_a_timed_out_search_a_canceled_dial_moves_on_to_the_next_server()
+    {
+        await DialsOfFailureAsync(new TaskCanceledException());
+        var dead = _connection.CurrentServer;
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => _connection.FetchAsync(HttpMethod.Get, "/", cancellationToken: new(canceled: true)));
+        Assert.NotEqual(dead, _connection.CurrentServer);
+    }
+
     public void Dispose() => _connection.Dispose();
 
     private Task GetAsync() => _connection.FetchAsync(HttpMethod.Get, "/");
