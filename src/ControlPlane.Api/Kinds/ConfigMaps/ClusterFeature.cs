@@ -22,8 +22,11 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature FastRecovery { get; } =
         new("fast-recovery", "Replace the stateless pods of a failed node within 60 seconds");
 
+    public static ClusterFeature TenantIsolation { get; } =
+        new("tenant-isolation", "Keep one namespace from taking shared rules, ports, hosts or guaranteed capacity");
+
     public static IReadOnlyList<ClusterFeature> All { get; } =
-        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery];
+        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
     public bool IsEnabledIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";
