@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Selectors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Formats;
@@ -107,7 +108,7 @@ internal sealed class ResourceEndpoint(
         // A watch on a single object's path. The name comes first, where the client's selector cannot escape it.
         if (target.Name is { } name)
         {
-            fields = fields.Length == 0 ? $"metadata.name={name}" : $"metadata.name={name},{fields}";
+            fields = fields.Length == 0 ? FieldSelector.ForName(name) : $"{FieldSelector.ForName(name)},{fields}";
         }
 
         return Selection.Parse(target.Resource, target.Namespace, request.Text("labelSelector"), fields);

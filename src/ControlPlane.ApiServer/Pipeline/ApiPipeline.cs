@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Selectors;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
@@ -273,7 +274,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
     private static async ValueTask<ResourceObject> GetComputedAsync(
         ComputedList list, ResourceKey key, Freshness freshness, CancellationToken cancellationToken)
     {
-        var one = Selection.Parse(key.Resource, key.Namespace, null, $"metadata.name={key.Name}");
+        var one = Selection.Parse(key.Resource, key.Namespace, null, FieldSelector.ForName(key.Name));
         var page = await list(new(one, freshness), cancellationToken);
         return page.Records.Count == 1
             ? StoredObjects.ToObject(key.Resource, page.Records[0])

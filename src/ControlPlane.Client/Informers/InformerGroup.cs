@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Selectors;
 
 namespace ControlPlane.Client.Informers;
 
@@ -44,7 +45,7 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
 
     /// <summary>Starts an informer for one object, which need not exist.</summary>
     public Informer Watch(ResourceKey key) =>
-        Watch(key.Resource, new(key.Namespace, FieldSelector: $"metadata.name={key.Name}"));
+        Watch(key.Resource, new(key.Namespace, null, FieldSelector.ForName(key.Name)));
 
     /// <summary>Completes when all informers started so far have loaded their initial lists.</summary>
     public Task WhenSynced(CancellationToken cancellationToken) =>

@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Selectors;
 using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Live;
@@ -24,8 +25,7 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
     public async Task<ResourceObject?> ReadAsync(ResourceKey key, long revision, CancellationToken cancellationToken)
     {
         if (revision < Math.Max(1, sources.Revisions().Oldest)) return null;
-        var name = key.Name.Replace(@"\", @"\\").Replace(",", @"\,").Replace("=", @"\=");
-        var query = new ListQuery(key.Namespace, FieldSelector: $"metadata.name={name}") { AtRevision = revision };
+        var query = new ListQuery(key.Namespace, null, FieldSelector.ForName(key.Name)) { AtRevision = revision };
         return (await sources.Client.ListAsync(key.Resource, query, cancellationToken)).Items.SingleOrDefault();
     }
 

@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Selectors;
 using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
@@ -132,12 +133,12 @@ internal static class DeleteCommand
         while (true)
         {
             var list = await cluster.Client.ListAsync(
-                key.Resource, new(key.Namespace, FieldSelector: $"metadata.name={key.Name}"), cancellationToken);
+                key.Resource, new(key.Namespace, null, FieldSelector.ForName(key.Name)), cancellationToken);
             if (list.Items.All(item => uid.Length > 0 && item.Uid != uid)) return true;
             try
             {
                 await foreach (var step in cluster.Client.WatchAsync(key.Resource,
-                    new(key.Namespace, FieldSelector: $"metadata.name={key.Name}"), list.Revision, cancellationToken))
+                    new(key.Namespace, null, FieldSelector.ForName(key.Name)), list.Revision, cancellationToken))
                 {
                     if (step.Type == WatchEventType.Deleted) return true;
                 }

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Selectors;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
@@ -42,7 +43,7 @@ internal static class GetWatch
         : query with
         {
             Namespace = argument.Resource.IsNamespaced ? cluster.Namespace : null,
-            FieldSelector = $"metadata.name={argument.Names[0]}",
+            FieldSelector = FieldSelector.ForName(argument.Names[0]),
         };
 
     /// <summary>Streams server-formatted tables for the list and then for each event.</summary>
