@@ -22,6 +22,7 @@ public sealed class ClusterSnapshot
     private readonly ILookup<string?, ClusterItem> _owned;
     private readonly ILookup<string?, ClusterItem> _podsByNode;
     private readonly ILookup<string, Event> _warnings;
+    private readonly List<Event> _authenticEvents;
     private readonly List<ClusterItem> _events = [];
     private readonly List<ClusterItem> _supporting = [];
     private readonly List<ClusterItem> _hidden = [];
@@ -63,9 +64,10 @@ public sealed class ClusterSnapshot
 
         Items = all;
         Nodes = [.. nodes.OrderBy(node => node.Metadata.Name, StringComparer.Ordinal)];
-        _owned = parts.ToLookup(item => item.OwnerUid);
+        _owned = parts.ToLookup(OwnerUidOf);
+        _authenticEvents = AuthenticEvents();
         _podsByNode = parts.Where(item => item.Pod is not null).ToLookup(item => item.NodeName);
-        _warnings = UnsortedEvents.Where(
+        _warnings = _authenticEvents.Where(
             clusterEvent => clusterEvent.Type == "Warning" && clusterEvent.InvolvedObject.Uid is not null)
             .OrderByDescending(TimeOf).ToLookup(
                 clusterEvent => clusterEvent.InvolvedObject.Uid!, StringComparer.Ordinal);
@@ -83,8 +85,8 @@ public sealed class ClusterSnapshot
     /// <summary>The unscheduled pods.</summary>
     public IEnumerable<Pod> Waiting => ClusterItem.PodsIn(_podsByNode[null]).Where(pod => !pod.IsFinished);
 
-    /// <summary>All events, newest first.</summary>
-    public IReadOnlyList<Event> Events => field ??= [.. UnsortedEvents.OrderByDescending(TimeOf)];
+    /// <summary>The events, newest first, except those about objects of another namespace.</summary>
+    public IReadOnlyList<Event> Events => field ??= [.. _authenticEvents.OrderByDescending(TimeOf)];
 
     /// <summary>The workloads, sorted by namespace and name.</summary>
     public ImmutableArray<WorkItem> Workloads { get; }
@@ -114,8 +116,6 @@ public sealed class ClusterSnapshot
 
     private ILookup<ResourceDescriptor, ClusterItem> ItemsByKind =>
         field ??= Items.Concat(_events).ToLookup(item => item.Object.Resource);
-
-    private IEnumerable<Event> UnsortedEvents => _events.Select(item => (Event)item.View);
 
     /// <summary>Returns the snapshot of only the objects that a viewer may list.</summary>
     /// <param name="may">Called for every object, so it should cache its results.</param>
@@ -182,6 +182,23 @@ public sealed class ClusterSnapshot
     private static string? QueueLabelOf(ClusterItem item) =>
         item.Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel);
 
+    // Users can write any UID into an owner reference, but an owner is never in another namespace.
+    private string? OwnerUidOf(ClusterItem item) =>
+        item.OwnerUid is { } uid && _ownersByUid.GetValueOrDefault(uid)?.Object.Namespace is { } home
+            && home != item.Object.Namespace ? null : item.OwnerUid;
+
+    // Likewise, an event can name any object. Those about cluster-scoped objects are stored in two system namespaces.
+    private List<Event> AuthenticEvents()
+    {
+        var events = _events.ConvertAll(item => (Event)item.View);
+        var uids = events.Select(one => one.InvolvedObject.Uid).ToHashSet();
+        var homes = Items.Where(item => uids.Contains(item.Object.Uid))
+            .ToLookup(item => (string?)item.Object.Uid, item => item.Object.Namespace);
+        return events.FindAll(one => homes[one.InvolvedObject.Uid].DefaultIfEmpty(one.InvolvedObject.Namespace)
+            .All(home => string.IsNullOrEmpty(home)
+                ? one.Metadata.Namespace is "default" or "kube-system" : one.Metadata.Namespace == home));
+    }
+
     // Objects with the same owner are either all roots or all not.
     private IEnumerable<WorkItem> FindWorkloads() => _owned
         .Where(siblings => ReferenceEquals(RootOf(siblings.First()), siblings.First())).SelectMany(siblings => siblings)
@@ -212,7 +229,7 @@ public sealed class ClusterSnapshot
         var top = item;
         for (var step = 0; step < OwnersMax; step++)
         {
-            if (top.OwnerUid is not { } owner || !_ownersByUid.TryGetValue(owner, out var above)
+            if (OwnerUidOf(top) is not { } owner || !_ownersByUid.TryGetValue(owner, out var above)
                 || above.View is CustomView or Queue)
             {
                 return top;

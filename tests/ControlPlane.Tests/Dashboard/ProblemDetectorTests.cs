@@ -110,6 +110,30 @@ public sealed class ProblemDetectorTests
             _api.Patch(owned.Key, Given.Parse($$"""{'metadata':{ {{OwnedBy(by)}} } }"""));
     }
 
+    [Fact]
+    public void Events_and_pods_of_another_namespace_do_not_attach_to_an_object_by_its_uid()
+    {
+        var set = Create<ReplicaSet>($$"""{'metadata':{'name':'web'},'spec':{ {{SetSpec}} } }""");
+        _api.Create(ControlPlane.Api.Kinds.Namespaces.Namespace.Resource, Given.NamespaceDocument("red"));
+        List<ClusterItem> items = [new(set, set.As<ReplicaSet>())];
+        foreach (var space in (string[])["ns", "red"])
+        {
+            var pod = Create<Pod>(
+                $$"""{'metadata':{'name':'p','namespace':'{{space}}',{{OwnedBy(set)}} },'spec':{ {{Containers}} } }""");
+            var warning = Create<Event>($$"""
+                {'metadata':{'name':'e','namespace':'{{space}}'},'type':'Warning','message':'{{space}}',
+                 'involvedObject':{'namespace':'{{space}}','uid':'{{set.Uid}}'} }
+                """);
+            items.AddRange(new ClusterItem(pod, pod.As<Pod>()), new ClusterItem(warning, warning.As<Event>()));
+        }
+
+        var cluster = new ClusterSnapshot(items, DateTimeOffset.UtcNow);
+        Assert.Equal("ns", Assert.Single(cluster.WarningsAbout(set.Uid)).Message);
+        Assert.Equal("ns", Assert.Single(cluster.Events).Message);
+        Assert.Equal("ns", Assert.Single(cluster.PodsOf(set.Key)).Metadata.Namespace);
+        Assert.Equal(2, cluster.Workloads.Length);
+    }
+
     private static string OwnedBy(ResourceObject owner) => $$"""
         'ownerReferences':[{'apiVersion':'{{owner.Resource.Kind.ApiVersion}}','kind':'{{owner.Resource.Kind.Kind}}',
          'name':'{{owner.Name}}','uid':'{{owner.Uid}}','controller':true}]
