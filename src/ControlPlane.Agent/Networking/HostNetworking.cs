@@ -46,7 +46,14 @@ internal sealed class HostNetworking(
 
     public IPAddress NodeAddress { get; } = nodeAddress;
 
-    public PolicyEnforcer Policies { get; } = new(Path.GetFullPath(data), name, () => SavedPodCidr(data), time);
+    public NodeBudgets Budgets { get; } = new(new(data));
+
+    public NetworkCache Cache => _cache;
+
+    public PolicyEnforcer Policies => LazyInitializer.EnsureInitialized(
+        ref field, () => new(Path.GetFullPath(data), name, Budgets, () => SavedPodCidr(data), time));
+
+    private HostPortRules HostPorts => LazyInitializer.EnsureInitialized(ref field, () => new(Budgets, _cache));
 
     /// <summary>Completes when this host first needs routes to the pods of other nodes.</summary>
     public Task WhenRouted => Task.WhenAny(_used.Task, _routed.Task);
@@ -62,9 +69,10 @@ internal sealed class HostNetworking(
     public ClusterRanges Cluster => _cluster;
 
     /// <summary>A description of the networking features that this host lacks, or null if none are known.</summary>
-    public string? Warning =>
-        string.Join(' ', new[] { _warning ?? _rules.Warning, _firewall.Warning, Policies.Warning }.OfType<string>())
-            is { Length: > 0 } limit ? limit : null;
+    public string? Warning => Join(PodWarning, Policies.BudgetWarning);
+
+    // Omits the budgets of policies, which concern only their own namespaces.
+    private string? PodWarning => Join(_warning ?? _rules.Warning, _firewall.Warning, Policies.Warning);
 
     /// <summary>Returns the pod CIDR that is saved in an agent's data directory, or null.</summary>
     public static IPNetwork? SavedPodCidr(string data) =>
@@ -74,18 +82,18 @@ internal sealed class HostNetworking(
     public void SyncFirewall() => _firewall.Open(recheck: true);
 
     /// <summary>Updates the DNS records and DNAT rules for Services.</summary>
+    /// <returns>The Services that exceed a budget.</returns>
     /// <exception cref="NetlinkException">The update failed and the rules are unchanged.</exception>
-    public void SetServices(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
-        Action<Service, Exception>? onFailure = null)
+    public List<NetworkWarning<Service>> SetServices(IReadOnlyList<Service> services,
+        IReadOnlyList<EndpointSlice> slices, Action<Service, Exception>? onFailure = null)
     {
-        // Rules before DNS: a connection opened before its rule exists never reaches the Service.
-        if (_range is { } range)
-        {
-            _rules.Set("services", range, ServiceDnatRules.Of(services, slices, name, onFailure));
-        }
+        var table = ServiceTable.Of(services, slices, name, Budgets, onFailure);
 
-        _resolver.Set(new(services, slices));
+        // Rules before DNS: a connection opened before its rule exists never reaches the Service.
+        if (_range is { } range) _rules.Set("services", range, table.Rules);
+        _resolver.Set(table.Zone);
         _cache.Save(services, slices);
+        return table.Warnings;
     }
 
     /// <summary>Sets up the routes to other nodes' pods for a proxy, even if no local pod needs them.</summary>
@@ -167,11 +175,18 @@ internal sealed class HostNetworking(
     {
         var range = _range!.Value;
         Policies.AddPod(pod, network.Address, isAdopted: false);
-        var rejection = TryAddRules(pod, network, link, range);
+        var hostPorts = HostPorts.Add(pod, network.Address, isAdopted: false, out var shortage);
+        if (isFirst && shortage is not null)
+        {
+            journal.RecordEvent(pod, container, "Warning", NetworkWarnings.BudgetExceeded,
+                $"The pod {shortage}, so none is open. Remove host ports, and recreate the pod.");
+        }
+
+        var rejection = TryAddRules(pod, hostPorts, link, range);
         _firewall.Open(recheck: false);
         _warning = rejection is null ? null
             : $"Pods cannot reach other hosts, and Services and hostPorts do not work: {rejection}";
-        if (isFirst && Warning is { } limit) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", limit);
+        if (isFirst && PodWarning is { } gap) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", gap);
         _used.TrySetResult();
         return rejection is null ? network with { NameServer = range.BaseAddress } : network;
     }
@@ -228,8 +243,8 @@ internal sealed class HostNetworking(
         Restore(range);
         if (network is not null) Policies.AddPod(pod, network.Address, isAdopted: true);
         _rules.Adopt("names", range, EnsureDnsServer(range));
-        _rules.Adopt(
-            pod.Metadata.Uid, range, network is null ? [] : [.. DnatRule.ForHostPorts(pod, network.Address)]);
+        _rules.Adopt(pod.Metadata.Uid, range,
+            network is null ? [] : HostPorts.Add(pod, network.Address, isAdopted: true, out _));
         _used.TrySetResult();
     }
 
@@ -238,6 +253,7 @@ internal sealed class HostNetworking(
     {
         PodNetworks.Remove(directory);
         Policies.RemovePod(pod);
+        HostPorts.Remove(pod);
         _rules.Remove(pod.Metadata.Uid);
     }
 
@@ -271,9 +287,10 @@ internal sealed class HostNetworking(
             {
                 if (_cache is { Services: { } services, Slices: { } slices })
                 {
-                    _resolver.Set(new(services, slices));
                     // Ignore invalid Services here. They are logged once the API is available.
-                    _rules.Adopt("services", range, ServiceDnatRules.Of(services, slices, name, (_, _) => { }));
+                    var table = ServiceTable.Of(services, slices, name, Budgets, (_, _) => { });
+                    _resolver.Set(table.Zone);
+                    _rules.Adopt("services", range, table.Rules);
                 }
 
                 _rules.Adopt("load-balancers", range, [.. _cache.LoadBalancers]);
@@ -318,7 +335,7 @@ internal sealed class HostNetworking(
     }
 
     /// <returns>The error message, or null on success.</returns>
-    private string? TryAddRules(Pod pod, PodNetwork network, string link, IPNetwork range)
+    private string? TryAddRules(Pod pod, ImmutableArray<DnatRule> hostPorts, string link, IPNetwork range)
     {
         try
         {
@@ -327,7 +344,7 @@ internal sealed class HostNetworking(
 
             // Install the rule that protects loopback listeners before enabling route_localnet.
             _rules.Set("names", range, EnsureDnsServer(range));
-            _rules.Set(pod.Metadata.Uid, range, [.. DnatRule.ForHostPorts(pod, network.Address)]);
+            _rules.Set(pod.Metadata.Uid, range, hostPorts);
             if (_rules.Warning is null) PodNetworks.AllowLoopback(link);
             return null;
         }
@@ -336,6 +353,9 @@ internal sealed class HostNetworking(
             return rejection.Message;
         }
     }
+
+    private static string? Join(params string?[] warnings) =>
+        string.Join(' ', warnings.OfType<string>()) is { Length: > 0 } joined ? joined : null;
 
     private static void EnableIpForwarding()
     {

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
@@ -7,7 +8,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -17,28 +17,24 @@ namespace ControlPlane.Agent.Networking;
 /// Exposes LoadBalancer Services on this node's address, and lists them on the Node so that the leader can publish it.
 /// </summary>
 internal sealed class LoadBalancerController(
-    IResourceClient client, HostNetworking network, TimeProvider time, ILogger logger)
+    IResourceClient client, HostNetworking network, NetworkWarnings warnings, TimeProvider time, ILogger logger)
 {
     private const string ExcludeLabel = "node.kubernetes.io/exclude-from-external-load-balancers";
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
 
-    private readonly EventRecorder _events = new(client, time, logger, network.NodeName);
     private readonly ResourceKey _node = new(Node.Resource, null, network.NodeName);
-    private Dictionary<ObjectName, string> _errors = [];
 
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        var recording = Task.CompletedTask;
         await using var group = new InformerGroup(client, time);
-        await using var ports = new LoadBalancerPorts(network.IsForwarded, time);
+        await using var ports = new LoadBalancerPorts(network.IsForwarded, network.Cache, time);
         try
         {
             // Until the first LoadBalancer exists, this is the only watch.
             var services = group.Watch(CompactQuery.LoadBalancers);
             if (!network.HasCachedLoadBalancers) await group.WaitAsync(null, cancellationToken);
-            recording = _events.RunAsync(cancellationToken);
             var (switches, nodes) = (group.Watch(ClusterFeature.Key), group.Watch(_node));
             var slices = group.Watch(CompactQuery.EndpointSlices, isRelevant: change =>
                 services.Cache.InNamespace(change.Latest.Namespace!).Any());
@@ -49,6 +45,7 @@ internal sealed class LoadBalancerController(
                 try
                 {
                     if (nodes.Views<Node>() is not [var node]) continue;
+                    network.Budgets.SetFeatures(switches.Views<ConfigMap>());
                     var isEnabled = switches.Views<ConfigMap>().Exists(ClusterFeature.LoadBalancer.IsEnabledIn)
                         && node.Metadata.Labels?.ContainsKey(ExcludeLabel) != true;
                     var exposed = await ExposeAsync(ports, isEnabled ? services.Views<Service>() : [], slices);
@@ -64,8 +61,6 @@ internal sealed class LoadBalancerController(
         {
             // Shutting down. The DNAT rules stay in place.
         }
-
-        await recording;
     }
 
     private static ObjectName NameOf(Service service) => new(service.Metadata.Namespace, service.Metadata.Name);
@@ -74,26 +69,46 @@ internal sealed class LoadBalancerController(
     {
         var byService = slices.Views<EndpointSlice>()
             .ToLookup(slice => new ObjectName(slice.Metadata.Namespace, slice.ServiceName ?? ""));
-        var wanted = (
-            from service in services
-            where service.UsesDefaultLoadBalancer
-            orderby service.Metadata.CreationTimestamp
-            select (Service: service, Rules: ServiceDnatRules.ForLoadBalancer(
-                service, [.. byService[NameOf(service)]], network.NodeName, network.NodeAddress))).ToList();
+        var all = services.Where(service => service.UsesDefaultLoadBalancer)
+            .OrderBy(service => service.Metadata.CreationTimestamp)
+            .Select(one => new ServiceDnatRules(one, byService[NameOf(one)], network.NodeName, network.NodeAddress));
+        var problems = new List<NetworkWarning<Service>>();
+        var wanted = WithinBudgets([.. all], network.Budgets, problems);
         var errors = await ports.SetAsync([.. wanted.Select(one => (NameOf(one.Service), one.Rules))]);
         foreach (var (service, _) in wanted)
         {
-            var name = NameOf(service);
-            if (!errors.TryGetValue(name, out var error) || _errors.GetValueOrDefault(name) == error) continue;
-            _events.Record("load-balancer", Plan.EventOnCreate(service, "Warning", "PortUnavailable",
-                $"node {network.NodeName}: {error}; choose another port in spec.ports"));
+            if (!errors.TryGetValue(NameOf(service), out var error)) continue;
+            problems.Add(new(service, $"{error}; choose another port in spec.ports", "PortUnavailable"));
         }
 
-        _errors = errors;
+        warnings.Report(problems);
         network.SetLoadBalancers([.. ports.Rules]);
         return [.. wanted.Where(one => one.Service.Spec.ExternalTrafficPolicy != "Local"
                 || one.Rules.Exists(rule => !rule.Targets.IsEmpty))
             .Select(one => NameOf(one.Service)).Except(errors.Keys)];
+    }
+
+    // A port counts even without pods behind it, because no other Service can have it.
+    private static List<(Service Service, List<DnatRule> Rules)> WithinBudgets(
+        List<ServiceDnatRules> all, NodeBudgets budgets, List<NetworkWarning<Service>> problems)
+    {
+        var withPorts = new List<ServiceDnatRules>();
+        var claims = all.ConvertAll(one => BudgetClaim.Of(one.Service.Metadata, one.Service.Spec.Ports.Length));
+        foreach (var (one, grant) in all.Zip(budgets.LoadBalancerPorts.Allocate(claims, budgets.IsolatesTenants)))
+        {
+            if (grant.Shortage is null) withPorts.Add(one);
+            else problems.Add(new(one.Service, $"the Service {grant.Shortage}, so it is not exposed; remove ports"));
+        }
+
+        var wanted = new List<(Service, List<DnatRule>)>();
+        claims = withPorts.ConvertAll(one => one.Claim);
+        foreach (var (one, grant) in withPorts.Zip(budgets.LoadBalancerRules.Allocate(claims, budgets.IsolatesTenants)))
+        {
+            if (grant.Shortage is not null) problems.Add(new(one.Service, ServiceDnatRules.Describe(grant)));
+            if (grant.Amount > 0) wanted.Add((one.Service, one.Build(grant.Amount)));
+        }
+
+        return wanted;
     }
 
     private async Task PublishAsync(Node node, List<ObjectName> exposed, CancellationToken cancellationToken)

@@ -11,14 +11,13 @@ namespace ControlPlane.Agent.Networking;
 /// which proxies the traffic if the node has no nftables rules. Not thread-safe.
 /// </summary>
 /// <param name="isForwarded">Returns whether a node port or a pod's host port has the port of a rule.</param>
-internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, TimeProvider time) : IAsyncDisposable
+/// <param name="cache">Keeps the owners of the ports across restarts.</param>
+internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, NetworkCache cache, TimeProvider time)
+    : IAsyncDisposable
 {
-    // Keeps one Service from exhausting the agent's file descriptors.
-    private const int SocketsMax = 1000;
-
     private readonly PortGuard _guard = new(time);
     private readonly Dictionary<(byte Protocol, int Port), PortProxy> _sockets = [];
-    private HashSet<(ObjectName Service, byte Protocol, int Port)> _granted = [];
+    private IReadOnlyDictionary<string, string> _owners = cache.PortOwners;
 
     /// <summary>The rules of the ports that are open.</summary>
     public IEnumerable<DnatRule> Rules => _sockets.Values.Select(socket => socket.Rule);
@@ -28,14 +27,15 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, TimePr
     /// <returns>The error of each Service that is not exposed.</returns>
     public async Task<Dictionary<ObjectName, string>> SetAsync(List<(ObjectName Service, List<DnatRule> Rules)> wanted)
     {
-        var owners = wanted.SelectMany(one => one.Rules, (one, rule) => (one.Service, rule.Protocol, rule.Port))
-            .Intersect(_granted).ToDictionary(one => (one.Protocol, one.Port), one => one.Service);
+        var owners = wanted.SelectMany(one => one.Rules, (one, rule) => (one.Service, Port: NameOf(rule)))
+            .Where(one => _owners.GetValueOrDefault(one.Port) == $"{one.Service}").Distinct()
+            .ToDictionary(one => one.Port, one => one.Service);
         var (errors, open) = (new Dictionary<ObjectName, string>(), new HashSet<(byte, int)>());
-        _granted = [];
+        var granted = new Dictionary<string, string>();
         foreach (var (service, rules) in wanted)
         {
-            var error = rules.Select(rule => owners.GetValueOrDefault(KeyOf(rule), service) is var owner
-                && owner != service ? $"port {rule.Port} is in use by Service {owner}" : ProblemOf(rule))
+            var error = rules.Select(rule => owners.GetValueOrDefault(NameOf(rule), service) is var owner
+                && owner != service ? InUse(rule, owner, service) : ProblemOf(rule))
                 .ToList().Find(problem => problem is not null) ?? Open(rules.Where(NeedsSocket));
             if (error is not null)
             {
@@ -45,12 +45,13 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, TimePr
 
             foreach (var rule in rules)
             {
-                owners[KeyOf(rule)] = service;
-                _granted.Add((service, rule.Protocol, rule.Port));
+                owners[NameOf(rule)] = service;
+                granted[NameOf(rule)] = $"{service}";
                 if (NeedsSocket(rule)) open.Add(KeyOf(rule));
             }
         }
 
+        cache.PortOwners = _owners = granted;
         await CloseAsync([.. _sockets.Keys.Where(key => !open.Contains(key))]);
         return errors;
     }
@@ -58,6 +59,13 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, TimePr
     public async ValueTask DisposeAsync() => await CloseAsync([.. _sockets.Keys]);
 
     private static (byte Protocol, int Port) KeyOf(DnatRule rule) => (rule.Protocol, rule.Port);
+
+    private static string NameOf(DnatRule rule) => $"{rule.Protocol}/{rule.Port}";
+
+    // The event's readers may have no access to the other namespace.
+    private static string InUse(DnatRule rule, ObjectName owner, ObjectName service) =>
+        $"port {rule.Port} is in use by "
+        + (owner.Namespace == service.Namespace ? $"Service {owner}" : "a Service in another namespace");
 
     // A Service without pods leaves its port free, because a host process among its future pods may need it.
     private static bool NeedsSocket(DnatRule rule) => rule.PortUse == LoadBalancerUse.Proxied;
@@ -84,8 +92,7 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, TimePr
             try
             {
                 if (_sockets.TryGetValue(KeyOf(rule), out var socket)) socket.Rule = rule;
-                else if (_sockets.Count < SocketsMax) _sockets[KeyOf(rule)] = new(rule, time);
-                else return $"port {rule.Port} exceeds the limit of {SocketsMax} load balancer ports";
+                else _sockets[KeyOf(rule)] = new(rule, time);
             }
             catch (SocketException error)
             {

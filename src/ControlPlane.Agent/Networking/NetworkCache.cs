@@ -42,6 +42,35 @@ internal sealed class NetworkCache(string data)
     public PolicyInputs? Policies => CacheFile.Read(PathOf("policies"), json => new PolicyInputs(
         ListOf<NetworkPolicyView>(json["policies"]), ListOf<Pod>(json["pods"]), ListOf<Namespace>(json["namespaces"])));
 
+    /// <summary>See <see cref="NodeBudgets.IsolatesTenants"/>.</summary>
+    public bool IsolatesTenants
+    {
+        get => CacheFile.Read(PathOf("features"), json => json).Flag("isolatesTenants") == true;
+        set => CacheFile.Write(PathOf("features"), new JsonObject { ["isolatesTenants"] = value });
+    }
+
+    /// <summary>The UIDs of the running pods whose host ports exceeded their budget.</summary>
+    public IReadOnlyCollection<string> PodsWithoutHostPorts
+    {
+        get => CacheFile.Read(PathOf("host-ports"), json => json.Texts("skipped")) ?? [];
+        set => CacheFile.Write(PathOf("host-ports"),
+            new JsonObject { ["skipped"] = new JsonArray([.. value.Select(uid => JsonValue.Create(uid))]) });
+    }
+
+    /// <summary>The <c>namespace/name</c> of the LoadBalancer that has each port, by <c>protocol/port</c>.</summary>
+    public IReadOnlyDictionary<string, string> PortOwners
+    {
+        get => ReadMap("port-owners", value => value.Text());
+        set => WriteMap("port-owners", value, owner => owner);
+    }
+
+    /// <summary>Returns a budget's <see cref="SharedBudget.Granted"/>.</summary>
+    public IReadOnlyDictionary<string, long> GrantsOf(string budget) =>
+        ReadMap($"{budget}-grants", value => value.Number() ?? 0);
+
+    public void SaveGrants(string budget, IReadOnlyDictionary<string, long> granted) =>
+        WriteMap($"{budget}-grants", granted, amount => amount);
+
     public void Save(PolicyInputs inputs) => CacheFile.Write(PathOf("policies"), new JsonObject
     {
         ["policies"] = ArrayOf(inputs.Policies.Select(policy => policy with { Metadata = Trim(policy.Metadata) })),
@@ -87,6 +116,13 @@ internal sealed class NetworkCache(string data)
 
     private static List<T> ListOf<T>(JsonNode? json) where T : class, IResource<T> =>
         [.. (json?.AsArray() ?? []).Select(item => item.Deserialize(T.TypeInfo)).OfType<T>()];
+
+    private Dictionary<string, T> ReadMap<T>(string name, Func<JsonNode?, T> read) => CacheFile.Read(
+        PathOf(name), json => json.AsObject().ToDictionary(entry => entry.Key, entry => read(entry.Value))) ?? [];
+
+    private void WriteMap<T>(string name, IReadOnlyDictionary<string, T> map, Func<T, JsonNode?> write) =>
+        CacheFile.Write(
+            PathOf(name), new JsonObject(map.Select(one => KeyValuePair.Create(one.Key, write(one.Value)))));
 
     private void Write<T>(IEnumerable<T> items) where T : class, IResource<T> =>
         CacheFile.Write(PathOf(T.Resource.Plural), ArrayOf(items));

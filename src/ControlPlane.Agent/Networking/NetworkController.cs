@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -59,27 +60,42 @@ internal sealed class NetworkController(
     }
 
     /// <summary>Runs until canceled.</summary>
-    public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
-        SyncFirewallLoopAsync(cancellationToken),
-        new LoadBalancerController(client, network, time, logger).RunAsync(cancellationToken),
-        new PolicyWatcher(client, network.Policies, time, logger).RunAsync(cancellationToken),
-        SyncLoopAsync(network.WhenUsed, WatchServices, "services", cancellationToken),
-        SyncLoopAsync(network.WhenRouted, group =>
-        {
-            var nodes = group.Watch(CompactQuery.Nodes);
-            return () => SetNodesAsync(nodes.Views<Node>(), cancellationToken);
-        }, "pods on other nodes", cancellationToken));
+    public Task RunAsync(CancellationToken cancellationToken)
+    {
+        var events = new EventRecorder(client, time, logger, network.NodeName);
+        NetworkWarnings WarningsOf(string component) => new(events, component, network.NodeName);
+        return Task.WhenAll(
+            events.RunAsync(cancellationToken),
+            SyncFirewallLoopAsync(cancellationToken),
+            new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger)
+                .RunAsync(cancellationToken),
+            new PolicyWatcher(client, network.Policies, network.Budgets, WarningsOf("network-policy"), time, logger)
+                .RunAsync(cancellationToken),
+            SyncLoopAsync(network.WhenUsed, group => WatchServices(group, WarningsOf("service-proxy")), "services",
+                cancellationToken),
+            SyncLoopAsync(network.WhenRouted, group =>
+            {
+                var nodes = group.Watch(CompactQuery.Nodes);
+                return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), cancellationToken));
+            }, "pods on other nodes", cancellationToken));
+    }
 
-    private Func<Task> WatchServices(InformerGroup group)
+    private (Informer[], Func<Task>) WatchServices(InformerGroup group, NetworkWarnings warnings)
     {
         var (services, slices) = (group.Watch(CompactQuery.Services), group.Watch(CompactQuery.EndpointSlices));
-        return () =>
+
+        // Not awaited, because servers of older releases deny this watch. Until it syncs, the cached switch applies.
+        var switches = group.Watch(ClusterFeature.Key);
+        return ([services, slices], Apply);
+
+        Task Apply()
         {
-            network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
+            if (switches.Views<ConfigMap>() is [_] known) network.Budgets.SetFeatures(known);
+            warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
-                    service.Metadata.Namespace, service.Metadata.Name));
+                    service.Metadata.Namespace, service.Metadata.Name)));
             return Task.CompletedTask;
-        };
+        }
     }
 
     // A range added to the cluster matters only once a node's pod CIDR is allocated from it.
@@ -96,16 +112,18 @@ internal sealed class NetworkController(
         network.SetNodes(nodes);
     }
 
-    /// <param name="watch">Starts the informers, and returns the function that applies their state.</param>
-    private async Task SyncLoopAsync(
-        Task needed, Func<InformerGroup, Func<Task>> watch, string subject, CancellationToken cancellationToken)
+    /// <param name="watch">
+    /// Starts the informers. Returns those that must sync first, and the function that applies their state.
+    /// </param>
+    private async Task SyncLoopAsync(Task needed, Func<InformerGroup, (Informer[], Func<Task>)> watch, string subject,
+        CancellationToken cancellationToken)
     {
         await using var group = new InformerGroup(client, time, random);
         try
         {
             await needed.WaitAsync(cancellationToken);
-            var apply = watch(group);
-            await group.WhenSynced(cancellationToken);
+            var (required, apply) = watch(group);
+            foreach (var informer in required) await informer.WhenSynced(cancellationToken);
             group.Signal();
             while (await group.WaitAsync(null, cancellationToken))
             {

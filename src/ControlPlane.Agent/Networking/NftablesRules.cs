@@ -32,6 +32,9 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
 
     // The rules that this process last wrote. If null, the kernel's table may be stale or missing.
     private List<DnatRule>? _applied;
+
+    // An index for IsForwarded, or null after a change of the rules.
+    private HashSet<(IPAddress? Address, byte Protocol, int Port)>? _forwarded;
     private bool _canReject = true;
     private bool _isClosed;
     private bool _hasNftables;
@@ -62,7 +65,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
             if (_isClosed || _applied is not null && _written == range && IsSame(before, forwards)) return;
             if (forwards.IsEmpty) _rulesByOwner.Remove(owner);
             else _rulesByOwner[owner] = forwards;
-            _written = null;
+            (_written, _forwarded) = (null, null);
             Write(range);
             _written = range;
         }
@@ -77,6 +80,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
         lock (_lock)
         {
             if (!forwards.IsEmpty) _rulesByOwner[owner] = forwards;
+            _forwarded = null;
             _written ??= range;
             // Userspace proxies died with the previous agent, and a table written since then lacks this owner's rules.
             if (File.Exists(_proxyMarkerFile) || _applied is not null && !forwards.IsEmpty) Write(range);
@@ -99,9 +103,10 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     {
         lock (_lock)
         {
-            return _rulesByOwner.Values.SelectMany(own => own).Any(rule => rule.PortUse is null
-                && (rule.Protocol, rule.Port) == (wanted.Protocol, wanted.Port)
-                && rule.Address?.Equals(wanted.Address) != false);
+            _forwarded ??= [.. _rulesByOwner.Values.SelectMany(own => own).Where(rule => rule.PortUse is null)
+                .Select(rule => (rule.Address, rule.Protocol, rule.Port))];
+            return _forwarded.Contains((null, wanted.Protocol, wanted.Port))
+                || _forwarded.Contains((wanted.Address, wanted.Protocol, wanted.Port));
         }
     }
 
@@ -111,7 +116,9 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     {
         lock (_lock)
         {
-            if (_rulesByOwner.Remove(owner) && !_isClosed && _written is { } range) Write(range);
+            if (!_rulesByOwner.Remove(owner)) return;
+            _forwarded = null;
+            if (!_isClosed && _written is { } range) Write(range);
         }
     }
 

@@ -6,49 +6,70 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Networking;
 
-/// <summary>Resolves the selectors and port names of the NetworkPolicies that select a node's pods. Pure.</summary>
-internal sealed class PolicyCompiler(PolicyInputs inputs)
+/// <summary>Resolves the selectors and port names of the NetworkPolicies that select a node's pods.</summary>
+internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
 {
-    /// <summary>
-    /// The nftables rules that one namespace may need. All rules are sent in one netlink batch of limited size, so
-    /// without a bound, one namespace could block the updates of all others.
-    /// </summary>
-    public const int RulesMax = 5000;
-
     // A set element takes about this fraction of the bytes of a rule.
     private const int ElementsPerRule = 8;
 
     private readonly ILookup<string?, Pod> _pods = inputs.Pods.ToLookup(pod => pod.Metadata.Namespace);
 
-    /// <summary>The namespaces that exceeded <see cref="RulesMax"/>. Their remaining rules allow nothing.</summary>
-    public SortedSet<string> Oversized { get; } = new(StringComparer.Ordinal);
+    /// <summary>The policies that exceed the budget. They still isolate their pods, but allow less.</summary>
+    public List<NetworkWarning<NetworkPolicyView>> Oversized { get; } = [];
 
     public List<CompiledPolicy> Compile(string node)
     {
-        List<CompiledPolicy> compiled = [];
-        foreach (var policies in inputs.Policies.GroupBy(policy => policy.Metadata.Namespace!, policy => policy.Spec))
+        var local = inputs.Pods.Where(pod => pod.Spec.NodeName == node).ToLookup(pod => pod.Metadata.Namespace);
+        var wanted = inputs.Policies.OrderBy(policy => policy.Metadata.CreationTimestamp)
+            .Select(policy => (Policy: policy, Parts: PartsOf(policy, local[policy.Metadata.Namespace]))).ToList();
+        var claims = wanted.ConvertAll(one => BudgetClaim.Of(
+            one.Policy.Metadata, one.Parts.Sum(part => part.Rules.Sum(CostOf) + JumpCountOf(part))) with
         {
-            var local = _pods[policies.Key].Where(pod => pod.Spec.NodeName == node).ToList();
-            var cost = 0;
-            foreach (var policy in policies)
+            CostMin = 0,
+            TakesRest = !budgets.IsolatesTenants,
+        });
+        var grants = budgets.PolicyRules.Allocate(claims, limitsNamespaces: true);
+        List<CompiledPolicy> compiled = [];
+        foreach (var ((policy, parts), grant) in wanted.Zip(grants))
+        {
+            var left = grant.Amount;
+            foreach (var part in parts)
             {
-                var selected = local.FindAll(pod => policy.PodSelector?.Matches(pod.Metadata.Labels) != false);
-                if (selected.Count == 0) continue;
-                foreach (var isEgress in (policy.PolicyTypes ?? ["Ingress"]).Select(type => type == "Egress"))
-                {
-                    cost += selected.Count;
-                    var rules = ((isEgress ? policy.Egress : policy.Ingress) ?? [])
-                        .Select(rule => Resolve(rule, policies.Key, isEgress ? inputs.Pods : selected))
-                        .TakeWhile(rule => (cost += CostOf(rule)) <= RulesMax);
-                    compiled.Add(new(isEgress, AddressesOf(selected), [.. rules]));
-                }
+                left -= JumpCountOf(part);
+                compiled.Add(part with { Rules = [.. part.Rules.TakeWhile(rule => (left -= CostOf(rule)) >= 0)] });
             }
 
-            if (cost > RulesMax) Oversized.Add(policies.Key);
+            if (grant.Shortage is null) continue;
+            Oversized.Add(new(policy, $"the policy {grant.Shortage}, so some connections that it allows are dropped; "
+                + "merge its peers and ports"));
         }
 
         return compiled;
     }
+
+    // Stops after the first rule that no budget could pay for.
+    private List<CompiledPolicy> PartsOf(NetworkPolicyView view, IEnumerable<Pod> local)
+    {
+        var (policy, cost) = (view.Spec, 0);
+        var selected = local.Where(pod => policy.PodSelector?.Matches(pod.Metadata.Labels) != false).ToList();
+        List<CompiledPolicy> parts = [];
+        if (selected.Count == 0) return parts;
+        foreach (var isEgress in (policy.PolicyTypes ?? ["Ingress"]).Select(type => type == "Egress"))
+        {
+            parts.Add(new(isEgress, AddressesOf(selected), []));
+            foreach (var rule in (isEgress ? policy.Egress : policy.Ingress) ?? [])
+            {
+                if (cost > NodeBudgets.PolicyRulesPerNamespaceMax) break;
+                parts[^1].Rules.Add(Resolve(rule, view.Metadata.Namespace!, isEgress ? inputs.Pods : selected));
+                cost += CostOf(parts[^1].Rules[^1]);
+            }
+        }
+
+        return parts;
+    }
+
+    // Each pod's chain jumps to every policy that allows something.
+    private static int JumpCountOf(CompiledPolicy part) => part.Rules.Count == 0 ? 0 : part.Pods.Count;
 
     private static int CostOf(CompiledRule rule) =>
         2 + rule.PeerRanges.Count + rule.Ports.Count + (rule.PeerPods.Count + rule.NamedPorts.Count) / ElementsPerRule;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Networking;
@@ -10,7 +11,8 @@ namespace ControlPlane.Agent.Networking;
 /// uses the state cached on disk. Thread-safe.
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
-internal sealed class PolicyEnforcer(string data, string node, Func<IPNetwork?> podCidr, TimeProvider time)
+internal sealed class PolicyEnforcer(
+    string data, string node, NodeBudgets budgets, Func<IPNetwork?> podCidr, TimeProvider time)
 {
     private static readonly TimeSpan SyncTimeout = TimeSpan.FromSeconds(5);
 
@@ -27,8 +29,16 @@ internal sealed class PolicyEnforcer(string data, string node, Func<IPNetwork?> 
     /// <summary>Completes when the first pod with its own network starts or is adopted.</summary>
     public Task WhenNeeded => _needed.Task;
 
-    /// <summary>Why some policies are not enforced as written, or null.</summary>
+    /// <summary>Why no policy is enforced, or null.</summary>
     public string? Warning { get; private set; }
+
+    /// <summary>The policies that exceeded the budget in the last update.</summary>
+    public IReadOnlyList<NetworkWarning<NetworkPolicyView>> Oversized { get; private set; } = [];
+
+    /// <summary>A sentence that names the namespaces of <see cref="Oversized"/>, or null.</summary>
+    public string? BudgetWarning => Oversized is not [_, ..] all ? null : "The NetworkPolicies in namespace "
+        + string.Join(", ", all.Select(one => one.About.Metadata.Namespace).Distinct().Order(StringComparer.Ordinal))
+        + " need too many rules, so some allowed connections are dropped. See their events.";
 
     /// <summary>Waits until the policies are known. Call it before a new pod starts.</summary>
     /// <exception cref="IOException">Neither the API nor the cache has them.</exception>
@@ -92,11 +102,9 @@ internal sealed class PolicyEnforcer(string data, string node, Func<IPNetwork?> 
     {
         if (_isClosed || (_inputs ??= _cache.Policies) is not { } inputs) return;
         if (podCidr() is not { } range) return;
-        var compiler = new PolicyCompiler(inputs with { Pods = MergeLocalPods(inputs.Pods) });
+        var compiler = new PolicyCompiler(inputs with { Pods = MergeLocalPods(inputs.Pods) }, budgets);
         var policies = inputs.Policies.Count == 0 ? null : compiler.Compile(node);
-        Warning = compiler.Oversized.Count == 0 ? null : "The NetworkPolicies in namespace "
-            + $"{string.Join(", ", compiler.Oversized)} need more than {PolicyCompiler.RulesMax} rules, so some "
-            + "allowed connections are dropped. Merge their peers and ports.";
+        (Warning, Oversized) = (null, compiler.Oversized);
         var content = policies is null ? "" : JsonSerializer.Serialize(policies);
         if (content == _written) return;
         try

@@ -12,7 +12,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>Feeds the enforcer from the API. Watches the cluster's pods only while there is a policy.</summary>
-internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enforcer, TimeProvider time, ILogger logger)
+internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enforcer, NodeBudgets budgets,
+    NetworkWarnings warnings, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
 
@@ -37,6 +38,7 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
             Informer? pods = null, namespaces = null;
             while (true)
             {
+                budgets.SetFeatures(switches.Views<ConfigMap>());
                 var isActive = policies.Cache.Count > 0
                     && switches.Views<ConfigMap>().Exists(ClusterFeature.NetworkPolicy.IsEnabledIn);
                 if (isActive && pods is null)
@@ -75,6 +77,7 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
         try
         {
             enforcer.Set(read());
+            warnings.Report(enforcer.Oversized);
             return true;
         }
         catch (Exception error)

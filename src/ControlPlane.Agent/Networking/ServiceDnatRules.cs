@@ -7,108 +7,162 @@ using ControlPlane.Api.Kinds.Services;
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>
-/// Translates Services into DNAT rules from each address and port to the ready endpoints, falling back to those that
-/// are terminating but still serving. Pure.
+/// Translates a Service into DNAT rules from each address and port to the ready endpoints, falling back to those that
+/// are terminating but still serving. The cost is known before the rules are built, because their size is the product
+/// of ports and endpoints. Pure.
 /// </summary>
-internal static class ServiceDnatRules
+internal sealed class ServiceDnatRules
 {
+    // Affinity needs a rule for each last byte of a client's address.
+    private const int StickyRuleCount = 256;
+
+    private readonly ILookup<string, (SliceAddresses Slice, int Port)> _byPortName;
+    private readonly List<Entry> _entries = [];
+    private readonly ImmutableArray<IPNetwork> _sources = [];
+    private readonly IPAddress? _nodeAddress;
+
     /// <param name="node">This node's name. A <c>Local</c> traffic policy selects only its endpoints.</param>
-    /// <param name="onFailure">
-    /// Called for a Service whose translation throws, which is then skipped. If null, the exception propagates.
+    /// <param name="nodeAddress">
+    /// The address on which a LoadBalancer gets one rule for each port. Null for the cluster IP and the node ports.
     /// </param>
-    public static ImmutableArray<DnatRule> Of(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices,
-        string node, Action<Service, Exception>? onFailure = null)
+    public ServiceDnatRules(Service service, IEnumerable<EndpointSlice> slices, string node, IPAddress? nodeAddress)
     {
-        var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
-        var forwards = ImmutableArray.CreateBuilder<DnatRule>();
-        foreach (var service in services)
+        (Service, _nodeAddress) = (service, nodeAddress);
+        _byPortName = (
+            from slice in slices
+            let addresses = new SliceAddresses(slice, node, nodeAddress)
+            from port in slice.Ports
+            where port.Port is > 0 and <= IPEndPoint.MaxPort
+            select (Name: port.Name ?? "", Target: (addresses, port.Port)))
+            .ToLookup(one => one.Name, one => one.Target);
+        var spec = service.Spec;
+        if (nodeAddress is not null)
         {
-            try
-            {
-                var serviceSlices = byService[(service.Metadata.Namespace, service.Metadata.Name)];
-                forwards.AddRange(Of(service, [.. serviceSlices], node));
-            }
-            catch (Exception error) when (onFailure is not null)
-            {
-                onFailure(service, error);
-            }
+            // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
+            _sources = [.. (spec.LoadBalancerSourceRanges ?? [])
+                .Select(text => Ipv4Cidr.TryParse(text) ?? new(IPAddress.Any, 32))];
+            foreach (var port in spec.Ports) Add(port, nodeAddress, port.Port, spec.ExternalTrafficPolicy);
         }
-
-        return forwards.ToImmutable();
-    }
-
-    /// <summary>Returns one rule for each port of a LoadBalancer, on this node's address.</summary>
-    public static List<DnatRule> ForLoadBalancer(
-        Service service, List<EndpointSlice> serviceSlices, string node, IPAddress nodeAddress)
-    {
-        // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
-        var sources = (service.Spec.LoadBalancerSourceRanges ?? [])
-            .Select(text => Ipv4Cidr.TryParse(text) ?? new(IPAddress.Any, 32)).ToImmutableArray();
-        var only = service.Spec.ExternalTrafficPolicy == "Local" ? node : null;
-        return [.. service.Spec.Ports.Select(port =>
-        {
-            var all = TargetsOf(serviceSlices, port, null, _ => true);
-            return RuleOf(service, serviceSlices, port, nodeAddress, port.Port, only) with
-            {
-                Sources = sources,
-                PortUse = all.IsEmpty ? LoadBalancerUse.Idle
-                    : all.Contains(new(nodeAddress, port.Port)) ? LoadBalancerUse.BoundByPod : LoadBalancerUse.Proxied,
-            };
-        })];
-    }
-
-    private static List<DnatRule> Of(Service service, List<EndpointSlice> serviceSlices, string node)
-    {
-        var forwards = new List<DnatRule>();
-
         // Headless and ExternalName Services have no cluster IP.
-        if (!IPAddress.TryParse(service.Spec.ClusterIP, out var address) || !IsIpv4(address)) return forwards;
-        foreach (var port in service.Spec.Ports)
+        else if (ParseIpv4(spec.ClusterIP) is { } address)
         {
-            DnatRule From(IPAddress? entry, int number, string? policy) =>
-                RuleOf(service, serviceSlices, port, entry, number, policy == "Local" ? node : null);
-
-            forwards.Add(From(address, port.Port, service.Spec.InternalTrafficPolicy));
-            if (port.NodePort is > 0 and var own) forwards.Add(From(null, own, service.Spec.ExternalTrafficPolicy));
+            foreach (var port in spec.Ports)
+            {
+                Add(port, address, port.Port, spec.InternalTrafficPolicy);
+                if (port.NodePort is > 0 and var own) Add(port, null, own, spec.ExternalTrafficPolicy);
+            }
         }
-
-        return forwards;
     }
 
-    /// <param name="only">The node to which the targets are limited, or null.</param>
-    private static DnatRule RuleOf(
-        Service service, List<EndpointSlice> slices, ServicePort port, IPAddress? entry, int number, string? only)
+    public Service Service { get; }
+
+    /// <summary>The number of nftables rules, with all endpoints and with one for each port.</summary>
+    public BudgetClaim Claim => BudgetClaim.Of(Service.Metadata, CostOf(int.MaxValue)) with { CostMin = CostOf(1) };
+
+    private bool IsSticky => Service.Spec.SessionAffinity == "ClientIP";
+
+    /// <summary>Describes the effect of a shortage and its remedy.</summary>
+    public static string Describe(BudgetGrant grant) => $"the Service {grant.Shortage}, so "
+        + (grant.Amount == 0 ? "it is not served" : "each port reaches only some of its endpoints")
+        + $"; remove ports, source ranges or sessionAffinity, which costs {StickyRuleCount} rules for each port";
+
+    /// <summary>Returns the rules with as many endpoints for each port as an amount pays for.</summary>
+    /// <param name="amount">Below the claim's minimum, there are no rules.</param>
+    public List<DnatRule> Build(long amount)
     {
-        var protocol = DnatRule.ProtocolOf(port.Protocol);
-        var ready = TargetsOf(slices, port, only, IsReady);
-        var draining = TargetsOf(slices, port, only, IsDraining);
-        return new(entry, protocol, number, ready.IsEmpty ? draining : ready)
+        if (CostOf(int.MaxValue) <= amount) return _entries.ConvertAll(entry => RuleOf(entry, int.MaxValue));
+        var (fitting, exceeding) = (0, (int)amount + 1);
+        while (exceeding - fitting > 1)
         {
-            IsSticky = service.Spec.SessionAffinity == "ClientIP",
-            Draining = protocol == DnatRule.Udp && !ready.IsEmpty ? draining : [],
-            DropsPackets = only is not null && ready.IsEmpty && draining.IsEmpty
-                && !TargetsOf(slices, port, null, one => IsReady(one) || IsDraining(one)).IsEmpty,
+            var middle = (fitting + exceeding) / 2;
+            if (CostOf(middle) <= amount) fitting = middle;
+            else exceeding = middle;
+        }
+
+        return fitting == 0 ? [] : _entries.ConvertAll(entry => RuleOf(entry, fitting));
+    }
+
+    private static IPAddress? ParseIpv4(string? text) =>
+        IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetwork
+            ? address : null;
+
+    private void Add(ServicePort port, IPAddress? address, int number, string? policy)
+    {
+        var (name, isLocal) = (port.Name ?? "", policy == "Local");
+        _entries.Add(new(name, address, DnatRule.ProtocolOf(port.Protocol), number, isLocal,
+            _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: true, isLocal).Length),
+            _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: false, isLocal).Length)));
+    }
+
+    private long CostOf(int targetsMax) => _entries.Sum(entry =>
+    {
+        var targets = Math.Min(targetsMax, entry.ReadyCount > 0 ? entry.ReadyCount : entry.DrainingCount);
+        return Math.Max(1, targets) + (IsSticky && targets > 1 ? StickyRuleCount : 0) + _sources.Length
+            + (entry.KeepsFlows ? Math.Min(targetsMax - 1, entry.DrainingCount) : 0);
+    });
+
+    private DnatRule RuleOf(Entry entry, int targetsMax)
+    {
+        var backends = _byPortName[entry.PortName];
+        return new(entry.Address, entry.Protocol, entry.Port, TargetsOf(entry, entry.ReadyCount > 0, targetsMax))
+        {
+            IsSticky = IsSticky,
+            Draining = entry.KeepsFlows ? TargetsOf(entry, isReady: false, targetsMax - 1) : [],
+            DropsPackets = entry is { IsLocal: true, ReadyCount: 0, DrainingCount: 0 }
+                && backends.Any(one => one.Slice.IsServing),
+            Sources = _sources,
+            PortUse = _nodeAddress is null ? null
+                : !backends.Any(one => one.Slice.HasAddresses) ? LoadBalancerUse.Idle
+                : backends.Any(one => one.Slice.HasNodeAddress && one.Port == entry.Port) ? LoadBalancerUse.BoundByPod
+                : LoadBalancerUse.Proxied,
         };
     }
 
-    private static bool IsReady(SliceEndpoint endpoint) => endpoint.Conditions?.Ready != false;
-
-    private static bool IsDraining(SliceEndpoint endpoint) =>
-        endpoint.Conditions is { Ready: false, Serving: not false, Terminating: true };
-
     // Sorted, so that the rules are rewritten only if the targets change.
-    private static ImmutableArray<IPEndPoint> TargetsOf(
-        List<EndpointSlice> slices, ServicePort port, string? node, Func<SliceEndpoint, bool> isUsable) =>
+    private ImmutableArray<IPEndPoint> TargetsOf(Entry entry, bool isReady, int countMax) =>
     [
-        .. slices.SelectMany(slice => slice.Ports
-            .Where(own => (own.Name ?? "") == (port.Name ?? "") && own.Port is > 0 and <= IPEndPoint.MaxPort)
-            .SelectMany(own => slice.Endpoints.Where(isUsable)
-                .Where(endpoint => node is null || endpoint.NodeName == node)
-                .SelectMany(endpoint => endpoint.Addresses.Take(1))
-                .Select(text => IPAddress.TryParse(text, out var address) && IsIpv4(address)
-                    ? new IPEndPoint(address, own.Port) : null)))
-            .OfType<IPEndPoint>().Distinct().OrderBy(target => target.ToString(), StringComparer.Ordinal),
+        .. _byPortName[entry.PortName]
+            .SelectMany(one => one.Slice.Of(isReady, entry.IsLocal), (one, ip) => new IPEndPoint(ip, one.Port))
+            .Distinct().Take(countMax).OrderBy(target => target.ToString(), StringComparer.Ordinal),
     ];
 
-    private static bool IsIpv4(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork;
+    /// <summary>One destination of clients. The counts include an endpoint twice if two slices list it.</summary>
+    private sealed record Entry(string PortName, IPAddress? Address, byte Protocol, int Port, bool IsLocal,
+        long ReadyCount, long DrainingCount)
+    {
+        public bool KeepsFlows => Protocol == DnatRule.Udp && ReadyCount > 0;
+    }
+
+    /// <summary>The IPv4 addresses of a slice, parsed once for all of its ports.</summary>
+    private sealed class SliceAddresses
+    {
+        private readonly IPAddress[] _ready, _draining, _localReady, _localDraining;
+
+        public SliceAddresses(EndpointSlice slice, string node, IPAddress? nodeAddress)
+        {
+            var all = (
+                from endpoint in slice.Endpoints
+                let address = ParseIpv4(endpoint.Addresses.FirstOrDefault())
+                where address is not null
+                select (Address: address, IsLocal: endpoint.NodeName == node, endpoint.Conditions)).ToList();
+            var ready = all.FindAll(one => one.Conditions?.Ready != false);
+            var draining =
+                all.FindAll(one => one.Conditions is { Ready: false, Serving: not false, Terminating: true });
+            _ready = [.. ready.Select(one => one.Address)];
+            _draining = [.. draining.Select(one => one.Address)];
+            _localReady = [.. ready.Where(one => one.IsLocal).Select(one => one.Address)];
+            _localDraining = [.. draining.Where(one => one.IsLocal).Select(one => one.Address)];
+            (HasAddresses, HasNodeAddress) = (all.Count > 0, all.Exists(one => one.Address.Equals(nodeAddress)));
+        }
+
+        public bool HasAddresses { get; }
+
+        public bool HasNodeAddress { get; }
+
+        public bool IsServing => _ready.Length + _draining.Length > 0;
+
+        /// <param name="isReady">False for the terminating endpoints that still serve.</param>
+        public IPAddress[] Of(bool isReady, bool isLocal) =>
+            isReady ? isLocal ? _localReady : _ready : isLocal ? _localDraining : _draining;
+    }
 }

@@ -15,7 +15,9 @@ internal sealed class ClusterZone
     // Sets, since an address may be listed in two slices (RFC 2181, section 5).
     private readonly Dictionary<string, HashSet<DnsRecord>> _records = [];
 
-    public ClusterZone(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
+    /// <param name="withoutSrv">The Services that get no SRV records, or null.</param>
+    public ClusterZone(
+        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, IReadOnlySet<Service>? withoutSrv = null)
     {
         Add(Authority.Zone, Authority.Soa);
         Add($"dns-version.{ClusterNetwork.Domain}", DnsRecord.Txt("1.1.0"));
@@ -25,6 +27,7 @@ internal sealed class ClusterZone
         {
             var name = $"{service.Metadata.Name}.{service.Metadata.Namespace}.svc.{ClusterNetwork.Domain}";
             Declare(name[(name.IndexOf('.') + 1)..]);
+            var hasSrv = withoutSrv?.Contains(service) != true;
             if (service.Spec is { Type: "ExternalName", ExternalName: { } other })
             {
                 Add(name, DnsRecord.Cname(other.TrimEnd('.')));
@@ -32,15 +35,20 @@ internal sealed class ClusterZone
             else if (IPAddress.TryParse(service.Spec.ClusterIP, out var address))
             {
                 AddHost(name, address);
+                if (!hasSrv) continue;
                 foreach (var port in service.Spec.Ports) AddPort(name, port.Name, port.Protocol, port.Port, name);
             }
             else
             {
                 var serviceSlices = byService[(service.Metadata.Namespace, service.Metadata.Name)];
-                foreach (var slice in serviceSlices) AddPods(name, slice);
+                foreach (var slice in serviceSlices) AddPods(name, slice, hasSrv);
             }
         }
     }
+
+    /// <summary>Returns an upper bound. A headless Service has a record for each port of each pod.</summary>
+    public static long SrvCountOf(Service service, IEnumerable<EndpointSlice> slices) => service.IsHeadless
+        ? slices.Sum(slice => (long)slice.Ports.Length * slice.Endpoints.Length) : service.Spec.Ports.Length;
 
     /// <summary>Returns whether a name is in the cluster domain, for which this server is authoritative.</summary>
     public static bool IsInClusterDomain(string name) =>
@@ -61,7 +69,7 @@ internal sealed class ClusterZone
     }
 
     // A headless Service resolves to its ready pods, and each pod gets a name under the Service's.
-    private void AddPods(string service, EndpointSlice slice)
+    private void AddPods(string service, EndpointSlice slice, bool hasSrv)
     {
         foreach (var endpoint in slice.Endpoints.Where(endpoint => endpoint.Conditions?.Ready != false))
         {
@@ -69,6 +77,7 @@ internal sealed class ClusterZone
             var pod = $"{endpoint.Hostname ?? address.ToString().Replace('.', '-').Replace(':', '-')}.{service}";
             Add(service, DnsRecord.Address(address));
             AddHost(pod, address);
+            if (!hasSrv) continue;
             foreach (var port in slice.Ports) AddPort(service, port.Name, port.Protocol, port.Port, pod);
         }
     }

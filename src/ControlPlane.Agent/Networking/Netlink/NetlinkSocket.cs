@@ -15,7 +15,7 @@ internal sealed class NetlinkSocket : IDisposable
     private const short IsRequest = 1, WantsAck = 4;
     private const int ErrorOrAck = 2, Done = 3;
 
-    // The rules for a thousand Services take several megabytes.
+    // The rules for a thousand Services take several megabytes. A larger batch raises it.
     private const int BufferBytes = 8 << 20;
 
     private readonly int _socket;
@@ -72,6 +72,7 @@ internal sealed class NetlinkSocket : IDisposable
         // Request an ACK only for the last message. Errors are always reported, and arrive before it.
         batch[_lastAt + FlagsAt] |= (byte)WantsAck;
         var last = BinaryPrimitives.ReadUInt32LittleEndian(batch.AsSpan(_lastAt + SequenceAt));
+        if (batch.Length > BufferBytes) NetworkSyscalls.SetBuffers(_socket, batch.Length);
         if (NetworkSyscalls.Send(_socket, batch) is < 0 and var sendError)
         {
             throw new NetlinkException(purposes[0], sendError);

@@ -60,6 +60,22 @@ public sealed class NftablesRulesTests
             AssertArrives(second, 3);
         });
 
+    // 300 ports with affinity need about 20 MB, and the socket's initial buffer has 16.
+    [Fact]
+    public void A_table_larger_than_the_socket_buffer_is_written() => InOwnNetwork(rules =>
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 8080);
+        listener.Start();
+        IPEndPoint[] pods = [new(IPAddress.Loopback, 8080), new(IPAddress.Loopback, 8080)];
+
+        rules.Set("services", Range, [.. Enumerable.Range(1, 300)
+            .Select(port => new DnatRule(ClusterIp, DnatRule.Tcp, port, [.. pods]) { IsSticky = true })]);
+
+        using var client = new TcpClient(AddressFamily.InterNetwork);
+        client.Connect(ClusterIp, 300);
+        Assert.True(client.Connected);
+    });
+
     private static UdpClient Listen() =>
         new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMilliseconds } };
 

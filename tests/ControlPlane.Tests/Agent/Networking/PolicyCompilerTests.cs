@@ -11,13 +11,14 @@ public sealed class PolicyCompilerTests
     [Fact]
     public void A_namespace_with_too_many_rules_stays_isolated_and_does_not_affect_others()
     {
-        var ports = Enumerable.Range(1, PolicyCompiler.RulesMax).Select(port => $$"""{"port": {{port}} }""");
-        var compiler = new PolicyCompiler(new(
+        var ports = Enumerable.Range(1, NodeBudgets.PolicyRulesPerNamespaceMax)
+            .Select(port => $$"""{"port": {{port}} }""");
+        var compiler = CompilerOf(new(
             [PolicyIn("a", $$"""{"ports": [{{string.Join(',', ports)}}]}"""), PolicyIn("b", "{}")],
             [PodIn("a"), PodIn("b")], []));
 
         Assert.Equal([(1, 0), (1, 1)], compiler.Compile("n").Select(one => (one.Pods.Count, one.Rules.Count)));
-        Assert.Equal("a", Assert.Single(compiler.Oversized));
+        Assert.Equal("a", Assert.Single(compiler.Oversized).About.Metadata.Namespace);
     }
 
     [Theory]
@@ -27,7 +28,7 @@ public sealed class PolicyCompilerTests
     public void A_block_allows_only_its_IPv4_addresses(string cidr, long count)
     {
         var policy = PolicyIn("a", $$"""{"from": [{"ipBlock": {"cidr": "{{cidr}}"} }]}""");
-        var rule = new PolicyCompiler(new([policy], [PodIn("a")], [])).Compile("n")[0].Rules[0];
+        var rule = CompilerOf(new([policy], [PodIn("a")], [])).Compile("n")[0].Rules[0];
 
         Assert.Empty(rule.PeerPods);
         Assert.Equal(count, rule.PeerRanges.Sum(range => 1L + range.Last - range.First));
@@ -44,9 +45,32 @@ public sealed class PolicyCompilerTests
         var loaded = new NetworkCache(data.FullName).Policies!;
         data.Delete(recursive: true);
 
-        Assert.Equal(JsonSerializer.Serialize(new PolicyCompiler(inputs).Compile("n")),
-            JsonSerializer.Serialize(new PolicyCompiler(loaded).Compile("n")));
+        Assert.Equal(JsonSerializer.Serialize(CompilerOf(inputs).Compile("n")),
+            JsonSerializer.Serialize(CompilerOf(loaded).Compile("n")));
     }
+
+    [Fact]
+    public void An_older_policy_that_grows_does_not_displace_one_of_its_namespace()
+    {
+        var budgets = SharedBudgetTests.Unsaved();
+        Assert.Equal([1, 1], RuleCounts(oldPorts: 1));
+        Assert.Equal([0, 1], RuleCounts(oldPorts: 2500));
+
+        IEnumerable<int> RuleCounts(int oldPorts) =>
+            new PolicyCompiler(new([Named("old", oldPorts), Named("new", 3000)], [PodIn("a")], []), budgets)
+                .Compile("n").Select(one => one.Rules.Count);
+
+        static NetworkPolicyView Named(string name, int count)
+        {
+            var ports = Enumerable.Range(1, count).Select(port => $$"""{"port": {{port}} }""");
+            return PolicyIn("a", $$"""{"ports": [{{string.Join(',', ports)}}]}""") with
+            {
+                Metadata = new() { Namespace = "a", Name = name },
+            };
+        }
+    }
+
+    private static PolicyCompiler CompilerOf(PolicyInputs inputs) => new(inputs, SharedBudgetTests.Unsaved());
 
     private static NetworkPolicyView PolicyIn(string space, string rule) => JsonSerializer.Deserialize(
         $$"""{"metadata": {"namespace": "{{space}}"}, "spec": {"ingress": [{{rule}}]} }""",

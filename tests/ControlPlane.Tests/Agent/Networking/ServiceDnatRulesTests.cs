@@ -82,8 +82,8 @@ public sealed class ServiceDnatRulesTests
                 Conditions = new(Ready: state == 'r', Serving: state != '-', Terminating: state != 'r'),
             })],
         };
-        var forward = ServiceDnatRules.Of(
-            [service with { Spec = service.Spec with { InternalTrafficPolicy = policy } }], [slice], "n1").Single();
+        var forward = new ServiceDnatRules(service with { Spec = service.Spec with { InternalTrafficPolicy = policy } },
+            [slice], "n1", null).Build(long.MaxValue).Single();
         Assert.Equal(expected, !forward.Targets.IsEmpty ? $"{forward.Targets.Single().Address}"
             : forward.DropsPackets ? "drop" : "reject");
     }
@@ -101,7 +101,7 @@ public sealed class ServiceDnatRulesTests
     }
 
     private static IEnumerable<string> Texts(IEnumerable<Service> services, params EndpointSlice[] slices) =>
-        ServiceDnatRules.Of(services, slices, "n1").Select(forward =>
+        ServiceTable.Of(services, slices, "n1", SharedBudgetTests.Unsaved()).Rules.Select(forward =>
             $"{forward.Address?.ToString() ?? "machine"} {forward.Protocol} {forward.Port}: "
                 + string.Join(' ', forward.Targets));
 
@@ -111,7 +111,7 @@ public sealed class ServiceDnatRulesTests
         Spec = new() { ClusterIP = address, Ports = [.. ports] },
     };
 
-    private static EndpointSlice Slice(string service, (string Name, int Number) port, params string[] addresses) =>
+    internal static EndpointSlice Slice(string service, (string Name, int Number) port, params string[] addresses) =>
         new()
         {
             Metadata = new ObjectMeta

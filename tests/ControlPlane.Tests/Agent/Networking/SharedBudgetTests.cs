@@ -1,0 +1,180 @@
+using System.Net;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Tests.Agent.Networking;
+
+public sealed class SharedBudgetTests : IDisposable
+{
+    private readonly Scratch _data = new();
+
+    private NetworkCache Cache => new(_data.DirectoryPath);
+
+    /// <summary>Returns budgets without tenant isolation. Their directory is absent, so nothing is saved.</summary>
+    internal static NodeBudgets Unsaved() => new(new(Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid()}")));
+
+    public void Dispose() => _data.Dispose();
+
+    [Fact]
+    public void No_sequence_of_changes_displaces_an_object_or_exceeds_a_limit()
+    {
+        var (random, budget) = (new Random(1), new SharedBudget("rules", 1000, 200));
+        var costs = new Dictionary<(int Space, int Name), int>();
+        var shortages = 0;
+        for (var step = 0; step < 2000; step++)
+        {
+            costs[(random.Next(20), random.Next(3))] = random.Next(1 << random.Next(10));
+            var claims = costs.Select(one => new BudgetClaim($"{one.Key.Space}", $"{one.Key}", one.Value)).ToList();
+            var before = budget.Granted;
+            var results = claims.Zip(budget.Allocate(claims, limitsNamespaces: true)).ToList();
+            foreach (var (claim, grant) in results)
+            {
+                Assert.Equal(grant.Shortage is null ? claim.Cost : 0, grant.Amount);
+                Assert.True(grant.Shortage is null || claim.Cost > before.GetValueOrDefault(claim.Key));
+            }
+
+            shortages += results.Count(one => one.Second.Shortage is not null);
+            Assert.InRange(results.Sum(one => one.Second.Amount), 0, 1200);
+            Assert.InRange(
+                results.GroupBy(one => one.First.Namespace).Max(own => own.Sum(one => one.Second.Amount)), 0, 200);
+        }
+
+        Assert.NotEqual(0, shortages);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_small_user_fits_after_large_ones_took_the_shared_sum(bool limitsNamespaces)
+    {
+        var budget = new SharedBudget("rules", 1000, 200);
+        var claims = Enumerable.Range(0, 7).Select(space => new BudgetClaim($"{space}", $"{space}", 200)).ToList();
+        budget.Allocate(claims, limitsNamespaces);
+        Assert.Equal([200, 200, 200, 200, 200, 0, 0, 10],
+            budget.Allocate([.. claims, new("blue", "blue", 10)], limitsNamespaces).Select(grant => grant.Amount));
+    }
+
+    [Fact]
+    public void An_older_service_that_grows_displaces_no_other_even_after_a_restart()
+    {
+        var young = ("young", Ports: 7000, Pods: 2);
+        Assert.Equal(["old 2000x1", "young 7000x2"], Serve(Isolated(), ("old", 2000, 1), young));
+
+        // Each call starts from the files, as a restarted agent does.
+        Assert.Equal(["old 2000x1", "young 7000x2", "old: each port reaches only some of its endpoints"],
+            Serve(new(Cache), ("old", 2000, 4), young));
+        Assert.Equal(["young 7000x2", "old: it is not served"], Serve(new(Cache), ("old", 7000, 1), young));
+    }
+
+    [Fact]
+    public void Enabling_isolation_keeps_what_is_served()
+    {
+        Assert.Equal(["big 300x100"], Serve(new(Cache), ("big", 300, 100)));
+        Assert.Equal(["big 300x100", "new: it is not served"], Serve(Isolated(), ("big", 300, 100), ("new", 1, 1)));
+    }
+
+    [Fact]
+    public void Without_isolation_a_service_beyond_the_sum_affects_no_other() => Assert.Equal(
+        ["small 1x2", "huge: it is not served"], Serve(Unsaved(), ("huge", 10_000, 250), ("small", 1, 2)));
+
+    [Fact]
+    public void A_headless_service_with_too_many_SRV_records_keeps_its_addresses()
+    {
+        var (service, slice) = ServiceWith("db", 10_000, 250);
+        var table = ServiceTable.Of(
+            [service with { Spec = service.Spec with { ClusterIP = "None" } }], [slice], "n", Unsaved());
+        Assert.Equal(250, table.Zone.Find("db.red.svc.cluster.local")!.Count);
+        Assert.Contains("needs 2500000 SRV records", Assert.Single(table.Warnings).Message);
+    }
+
+    [Fact]
+    public void A_pod_whose_host_ports_were_skipped_does_not_get_them_by_being_adopted_first()
+    {
+        var (first, second) = (PodWith("first", 3000), PodWith("second", 3000));
+        var rules = new HostPortRules(Isolated(), Cache);
+        Assert.Equal(3000, rules.Add(first, IPAddress.Loopback, isAdopted: false, out _).Length);
+        Assert.Empty(rules.Add(second, IPAddress.Loopback, isAdopted: false, out var shortage));
+        Assert.Equal("needs 3000 host ports, and its namespace may use 5000 in total", shortage);
+
+        rules = new(new(Cache), Cache);
+        Assert.Empty(rules.Add(second, IPAddress.Loopback, isAdopted: true, out _));
+        Assert.NotEmpty(rules.Add(first, IPAddress.Loopback, isAdopted: true, out _));
+        rules.Remove(first);
+        Assert.NotEmpty(rules.Add(second, IPAddress.Loopback, isAdopted: false, out _));
+
+        static Pod PodWith(string uid, int count) => new()
+        {
+            Metadata = new() { Namespace = "red", Uid = uid },
+            Spec = new()
+            {
+                Containers = [.. Enumerable.Range(1, count)
+                    .Select(port => new Container { Ports = [new() { HostPort = port }] })],
+            },
+        };
+    }
+
+    [Fact]
+    public async Task A_load_balancer_keeps_its_port_from_an_older_one_after_a_restart()
+    {
+        var (old, young) = (new ObjectName("red", "old"), new ObjectName("blue", "young"));
+        List<DnatRule> rules =
+            [new(IPAddress.Loopback, DnatRule.Tcp, 9000, []) { PortUse = LoadBalancerUse.BoundByPod }];
+        await using (var ports = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System))
+        {
+            Assert.Empty(await ports.SetAsync([(young, rules)]));
+        }
+
+        await using var restarted = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System);
+        Assert.Equal(KeyValuePair.Create(old, "port 9000 is in use by a Service in another namespace"),
+            Assert.Single(await restarted.SetAsync([(old, rules), (young, rules)])));
+    }
+
+    private NodeBudgets Isolated()
+    {
+        var budgets = new NodeBudgets(Cache);
+        var switches = new Dictionary<string, string> { [ClusterFeature.TenantIsolation.Name] = "true" };
+        budgets.SetFeatures([new() { Data = switches }]);
+        return budgets;
+    }
+
+    // Returns "NAME PORTSxENDPOINTS" for each served Service, and then the effect that each warning names.
+    private static List<string> Serve(NodeBudgets budgets, params (string Name, int Ports, int Pods)[] wanted)
+    {
+        var all = wanted.Select(one => ServiceWith(one.Name, one.Ports, one.Pods)).ToList();
+        var table = ServiceTable.Of(all.Select(one => one.Service), all.ConvertAll(one => one.Slice), "n", budgets);
+        var names = all.ToDictionary(one => one.Service.Spec.ClusterIP!, one => one.Service.Metadata.Name);
+        return
+        [
+            .. table.Rules.GroupBy(rule => names[$"{rule.Address}"])
+                .Select(rules => $"{rules.Key} {rules.Count()}x{rules.Min(rule => rule.Targets.Length)}"),
+            .. table.Warnings
+                .Select(one => $"{one.About.Metadata.Name}: {one.Message.Split(", so ")[1].Split(';')[0]}"),
+        ];
+    }
+
+    private static (Service Service, EndpointSlice Slice) ServiceWith(string name, int portCount, int podCount)
+    {
+        var ports = Enumerable.Range(1, portCount).ToList();
+        var service = new Service
+        {
+            Metadata = new() { Namespace = "red", Name = name },
+            Spec = new()
+            {
+                ClusterIP = $"10.96.0.{(int)name[0]}",
+                Ports = [.. ports.Select(port => new ServicePort { Name = $"p{port}", Port = port })],
+            },
+        };
+        var slice = ServiceDnatRulesTests.Slice(
+            name, ("", 80), [.. Enumerable.Range(1, podCount).Select(pod => $"10.244.0.{pod}")]);
+        return (service, slice with
+        {
+            Metadata = slice.Metadata with { Namespace = "red" },
+            Ports = [.. ports.Select(port => slice.Ports[0] with { Name = $"p{port}" })],
+        });
+    }
+}
