@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
@@ -35,7 +37,7 @@ public static class PlacementPlanner
         CompositePodGroup.Resource, PodGroup.Resource, Pod.Resource,
     ];
 
-    /// <summary>Lists all objects of <see cref="Kinds"/>, in that order.</summary>
+    /// <summary>Lists all objects of <see cref="Kinds"/>, in that order, and then the feature switches.</summary>
     public static async Task<List<ResourceObject>> ReadAsync(
         IResourceClient client, CancellationToken cancellationToken)
     {
@@ -43,6 +45,15 @@ public static class PlacementPlanner
         foreach (var resource in Kinds)
         {
             cluster.AddRange((await client.ListAsync(resource, ListQuery.All, cancellationToken)).Items);
+        }
+
+        try
+        {
+            cluster.Add(await client.GetAsync(ClusterFeature.Key, cancellationToken));
+        }
+        catch (ApiException absent) when (absent.Status.Code is 403 or 404)
+        {
+            // The plan then assumes that all disruption budgets hold.
         }
 
         return cluster;

@@ -24,6 +24,12 @@ public sealed record PreemptingPod(PodClass Class, QueueNode Queue, int Priority
     /// <summary>Whether it fits in the queue's entitlement alongside all of the queue's pods.</summary>
     public bool IsWithinShare { get; init; }
 
+    /// <summary>
+    /// The queue whose guarantee this pod claims, or null. Disruption budgets do not keep it from preempting the
+    /// borrowers outside that queue.
+    /// </summary>
+    public QueueNode? Guarantee { get; init; }
+
     /// <summary>Returns whether this pod may preempt the candidate.</summary>
     public bool MayPreempt<T>(VictimCandidate<T> candidate) => candidate.Queue == Queue
         ? candidate.Priority < Priority && (IsCovered || candidate.IsBorrowing)

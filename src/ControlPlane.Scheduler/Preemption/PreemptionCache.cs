@@ -30,7 +30,11 @@ internal sealed class RowLosses(int rowCount)
 
     public static Int128 Infeasible => Int128.MaxValue;
 
-    /// <summary>Returns a sort key: the cost of the most important victim, then the number of victims.</summary>
-    public static Int128 RankOf(Loss loss, int victimCount) =>
-        ((Int128)(loss.IsLate ? 1 : 0) << 96) + ((Int128)loss.Tier << 64) + ((Int128)loss.Priority << 32) + victimCount;
+    /// <summary>
+    /// Returns a sort key: the number of victims that a disruption budget protects, then the cost of the most important
+    /// victim, then the number of victims.
+    /// </summary>
+    public static Int128 RankOf(int protectedCount, Loss loss, int victimCount) =>
+        ((Int128)protectedCount << 100) + ((Int128)(loss.IsLate ? 1 : 0) << 96)
+        + ((Int128)loss.Tier << 64) + ((Int128)loss.Priority << 32) + victimCount;
 }

@@ -18,12 +18,15 @@ public static class VictimSearch
     /// limits.
     /// </summary>
     /// <param name="candidatesOf">Returns a row's terminating and preemptible pods. Others can be omitted.</param>
-    /// <param name="isAllowed">Returns whether a pod may be preempted in addition to those already chosen.</param>
+    /// <param name="isAllowed">
+    /// Returns whether a pod may be preempted in addition to those already chosen. Only a
+    /// <see cref="PreemptingPod.Guarantee"/> overrides it, as a last resort.
+    /// </param>
     /// <param name="cache">The cache from earlier searches. It does not affect the result.</param>
     /// <param name="evaluatedCount">The number of nodes evaluated.</param>
     /// <returns>
-    /// The node with the least important top victim, then the fewest victims, then the lowest row. Null if preemption
-    /// cannot help.
+    /// The node with the fewest overrides, then the least important top victim, then the fewest victims, then the
+    /// lowest row. Null if preemption cannot help.
     /// </returns>
     public static PreemptionCandidate<T>? Find<T>(QueueTree tree, PreemptingPod preemptor,
         Func<int, IEnumerable<VictimCandidate<T>>> candidatesOf, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
@@ -66,18 +69,20 @@ public static class VictimSearch
                 else if (preemptor.MayPreempt(holder)) holders.Add((preemptor.LossOf(holder), holder));
             }
 
-            var victims = VictimsOf(shortfall, holders, isAllowed);
+            var victims = VictimsOf(shortfall, holders, isAllowed, preemptor.Guarantee, out var protectedCount);
             losses.SeenAt[row] = tree.Table.VersionOf(row);
             losses.Least[row] = victims is null ? RowLosses.Infeasible : victims.Count == 0 ? Int128.MinValue
-                : RowLosses.RankOf(victims.Max(victim => victim.Loss),
+                : RowLosses.RankOf(protectedCount, victims.Max(victim => victim.Loss),
                     victims.Sum(victim => 1 + victim.Holder.CompanionCount));
             return victims?.Select(victim => victim.Holder.Pod);
         }
     }
 
     private static List<(Loss Loss, VictimCandidate<T> Holder)>? VictimsOf<T>(Shortfall shortfall,
-        List<(Loss Loss, VictimCandidate<T> Holder)> holders, Func<IReadOnlyCollection<T>, T, bool> isAllowed)
+        List<(Loss Loss, VictimCandidate<T> Holder)> holders, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
+        QueueNode? guarantee, out int protectedCount)
     {
+        protectedCount = 0;
         var victims = new List<(Loss Loss, VictimCandidate<T> Holder)>();
         if (!shortfall.IsAny) return victims;
         // Sort by importance, then by the number of pods preempted along with each, then youngest first.
@@ -88,22 +93,40 @@ public static class VictimSearch
             return order != 0 ? order : left.Holder.Age.CompareTo(right.Holder.Age);
         });
         var chosen = new List<T>();
+        List<(Loss Loss, VictimCandidate<T> Holder)>? lastResort = null;
         foreach (var candidate in holders)
         {
-            if (!isAllowed(chosen, candidate.Holder.Pod)) continue;
+            if (!isAllowed(chosen, candidate.Holder.Pod))
+            {
+                if (guarantee?.Contains(candidate.Holder.Queue) == false) (lastResort ??= []).Add(candidate);
+                continue;
+            }
+
             victims.Add(candidate);
             chosen.Add(candidate.Holder.Pod);
             shortfall.Count(candidate.Holder, 1);
             if (!shortfall.IsAny) break;
         }
 
-        if (shortfall.IsAny) return null;
+        while (shortfall.IsAny)
+        {
+            if (lastResort is null || protectedCount == lastResort.Count) return null;
+            victims.Add(lastResort[protectedCount++]);
+            shortfall.Count(victims[^1].Holder, 1);
+        }
+
         // A later victim can make an earlier one unnecessary. Reprieve the most important first.
         for (var index = victims.Count - 1; index >= 0; index--)
         {
             shortfall.Count(victims[index].Holder, -1);
-            if (shortfall.IsAny) shortfall.Count(victims[index].Holder, 1);
-            else victims.RemoveAt(index);
+            if (shortfall.IsAny)
+            {
+                shortfall.Count(victims[index].Holder, 1);
+                continue;
+            }
+
+            victims.RemoveAt(index);
+            if (index >= chosen.Count) protectedCount--;
         }
 
         return victims;

@@ -165,6 +165,29 @@ public sealed class QueueTree
         }
     }
 
+    /// <summary>
+    /// Returns the queue or nearest ancestor whose guarantee has room for such a pod, or null. The pod must request at
+    /// least one of the guaranteed resources.
+    /// </summary>
+    /// <param name="isAllocated">Whether the queue's usage already includes the pod.</param>
+    public QueueNode? FindGuarantee(QueueNode? queue, ImmutableArray<ResourceAmount> requests, bool isAllocated = false)
+    {
+        for (var node = queue; node is not null; node = node.Parent)
+        {
+            var (isRequested, fits) = (false, true);
+            foreach (var (resource, amount) in node.Settings.Guarantee)
+            {
+                if (AmountOf(requests, resource) is not (> 0 and var requested)) continue;
+                isRequested = true;
+                fits &= UsageOf(node, resource) + (isAllocated ? 0 : requested) <= amount;
+            }
+
+            if (isRequested && fits) return node;
+        }
+
+        return null;
+    }
+
     /// <summary>Returns the usage of a resource by a queue and its descendants.</summary>
     public Int128 UsageOf(QueueNode queue, int resource) =>
         SlotOf(resource) is var slot and >= 0 && slot < queue.Used.Length ? queue.Used[slot] : 0;

@@ -55,7 +55,12 @@ internal sealed class GangReservation(TimeProvider time)
             .Select(requests => requests.First() with { Amount = requests.Sum(request => request.Amount) });
         // At a queue limit, the queue's own pods must finish first, so a reservation would not help.
         if (tree.FindExceededLimit(queue, [.. requested]) is not null) return false;
-        foreach (var (pod, row) in places) state.Reserve(pods[pod], row);
+        foreach (var (pod, row) in places)
+        {
+            pods[pod].Guarantee = state.GuaranteeOf(pods[pod])?.Name;
+            state.Reserve(pods[pod], row);
+        }
+
         gang.MarkUnschedulable(state);
         return true;
 
@@ -66,8 +71,8 @@ internal sealed class GangReservation(TimeProvider time)
     }
 
     /// <summary>
-    /// Returns whether a pending pod takes precedence over the gang, by a higher tier or by a higher priority in the
-    /// same queue.
+    /// Returns whether a pending pod takes precedence over the gang, by a higher tier, by the guarantee of another
+    /// queue, or by a higher priority in the same queue.
     /// </summary>
     private static bool IsOutranked(ClusterState state, Gang gang)
     {
@@ -75,7 +80,12 @@ internal sealed class GangReservation(TimeProvider time)
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node || queue.Waiting.Count == 0) continue;
-            if (queue != first.Queue && node.Tier >= first.Queue.Node?.Tier) continue;
+            if (queue != first.Queue && node.Tier >= first.Queue.Node?.Tier
+                && state.GuaranteeOf(queue.Waiting.First())?.Contains(first.Queue.Node) != false)
+            {
+                continue;
+            }
+
             foreach (var pod in queue.Waiting)
             {
                 if (queue == first.Queue && pod.Priority <= first.Priority) break;

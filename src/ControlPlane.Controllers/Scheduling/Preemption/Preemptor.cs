@@ -27,6 +27,7 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     /// <returns>Whether any nomination or reservation changed.</returns>
     public async Task<bool> PreemptAsync(ClusterState state, CancellationToken cancellationToken)
     {
+        await CapGracePeriodsAsync(state, cancellationToken);
         if (!state.Waiting.Any() || context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
         var start = context.Time.GetTimestamp();
         // Rescinding an offer loses no work, so offered capacity is taken before any pod is preempted.
@@ -60,6 +61,18 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         return isChanged;
     }
 
+    private async Task CapGracePeriodsAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        _selector.Starved.RemoveAll(pod => pod.Phase != SchedulingPhase.Waiting || pod.Queue.Node is null);
+        foreach (var (borrower, claimant) in GraceCap.Overdue(state, _selector.Starved))
+        {
+            if (!await DeleteAsync(borrower, GraceCap.Seconds, cancellationToken)) continue;
+            borrower.IsGraceCapped = true;
+            Record(borrower, $"Grace period cut to {GraceCap.Seconds} s: queue \"{claimant.Guarantee}\" needs its "
+                + "guaranteed capacity");
+        }
+    }
+
     /// <returns>False if the server rejected the deletion and the victim keeps running.</returns>
     private async Task<bool> EvictAsync(
         ClusterState state, ScheduledPod victim, ScheduledPod pod, CancellationToken cancellationToken)
@@ -81,23 +94,55 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         {
             await context.Client.PatchAsync(victim.Pod.Key, "status", PatchKind.StrategicMerge,
                 PlanExecutor.Encode(patch), new(FieldManager: ClusterState.SchedulerName), cancellationToken);
-            await context.Client.DeleteAsync(victim.Pod.Key, new(Uid: victim.Pod.Uid), cancellationToken);
-            context.Events.Record(ClusterState.SchedulerName, new PlanStep.Event(
-                victim.Pod.Key, victim.Pod.Uid, victim.Pod.ResourceVersion.ToString(), "Normal", "Preempted",
-                $"Preempted by pod {pod.Pod.Uid} on node {pod.NodeName}{cause}"));
+        }
+        catch (ApiException rejection)
+        {
+            // The pod was deleted, which the watch will report.
+            if (rejection.IsNotFound) return true;
+            // Otherwise delete it anyway, or a pod that is too large for the condition could never be preempted.
+            context.Logger.Rejected(
+                ClusterState.SchedulerName, $"the condition of {victim.Pod.Key}", rejection.Status.Message);
+        }
+
+        if (!await DeleteAsync(victim, GraceCap.For(victim, pod), cancellationToken))
+        {
+            state.SetVictim(victim, false);
+            return false;
+        }
+
+        Record(victim, $"Preempted by pod {pod.Pod.Uid} on node {pod.NodeName}{cause}");
+        return true;
+    }
+
+    /// <param name="graceSeconds">Null for the pod's own grace period.</param>
+    /// <returns>False if the server rejected the deletion.</returns>
+    private async Task<bool> DeleteAsync(ScheduledPod pod, long? graceSeconds, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await context.Client.DeleteAsync(
+                pod.Pod.Key, new(GracePeriodSeconds: graceSeconds, Uid: pod.Pod.Uid), cancellationToken);
         }
         catch (ApiException gone) when (gone.IsNotFound || gone.IsConflict)
         {
             // The pod was deleted or replaced. The watch will report it.
         }
+        catch (ApiException full) when (full.Status.Code == 413 && graceSeconds != 0)
+        {
+            // The pod is at the size limit, so it cannot be marked as terminating.
+            return await DeleteAsync(pod, 0, cancellationToken);
+        }
         catch (ApiException rejection)
         {
-            state.SetVictim(victim, false);
             context.Logger.Rejected(
-                ClusterState.SchedulerName, $"the deletion of {victim.Pod.Key}", rejection.Status.Message);
+                ClusterState.SchedulerName, $"the deletion of {pod.Pod.Key}", rejection.Status.Message);
             return false;
         }
 
         return true;
     }
+
+    private void Record(ScheduledPod victim, string message) => context.Events.Record(ClusterState.SchedulerName,
+        new PlanStep.Event(
+            victim.Pod.Key, victim.Pod.Uid, victim.Pod.ResourceVersion.ToString(), "Normal", "Preempted", message));
 }

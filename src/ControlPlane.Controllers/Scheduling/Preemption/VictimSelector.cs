@@ -42,6 +42,9 @@ internal sealed class VictimSelector(TimeProvider time)
     /// <summary>Whether the last pass stopped before trying every pod.</summary>
     public bool HasMore { get; private set; }
 
+    /// <summary>The pods within a guarantee for which the last pass found no node, one for each class.</summary>
+    public List<ScheduledPod> Starved { get; } = [];
+
     /// <summary>
     /// Chooses nodes for the pending pods that may preempt, and nominates them there. Does not delete any pod.
     /// </summary>
@@ -53,6 +56,7 @@ internal sealed class VictimSelector(TimeProvider time)
         var shares = new QueueShares(state);
         var scannedCount = 0L;
         ForgetFailures(state);
+        Starved.Clear();
         // The production tier first, then the queue with the smallest dominant share.
         var queues = state.Queues.All.Where(queue => queue.Node is not null && queue.Waiting.Count > 0)
             .OrderBy(queue => queue.Node!.Tier)
@@ -66,6 +70,7 @@ internal sealed class VictimSelector(TimeProvider time)
                 if (eviction is null)
                 {
                     _failures.Add((queue, pod.Class, pod.Priority));
+                    if (pod.Guarantee is not null) Starved.Add(pod);
                     continue;
                 }
 
@@ -111,7 +116,7 @@ internal sealed class VictimSelector(TimeProvider time)
         bool PreemptFor(ScheduledPod pod)
         {
             shares ??= new(state);
-            var preemptor = shares.Of(pod.Queue)!.PreemptorOf(pod.Class, pod.Priority);
+            var preemptor = PreemptorOf(state, shares.Of(pod.Queue)!, pod);
             if (Search(state, shares, preemptor, out _) is not { } found) return false;
             evictions.Add(new(pod, PendingReason.Of(state, pod, explanations).Text, found.Victims));
             SetVictims(state, found.Victims);
@@ -150,15 +155,18 @@ internal sealed class VictimSelector(TimeProvider time)
     private (ScheduledPod Pod, PreemptingPod Preemptor)? NextOf(ClusterState state, PodQueue queue, QueueShares shares)
     {
         if (queue.Waiting.Count == 0) return null;
+        // Offers can be rescinded, and a guarantee can cap the grace period of terminating pods.
+        var canReclaim = state.Offers.All.Count > 0
+            || (state.Terminating.Count > 0 && state.GuaranteeOf(queue.Waiting.First()) is not null);
+
         // A lone queue is entitled to the whole cluster. Return early, because the rest scans every running pod.
-        var haveOffers = state.Offers.All.Count > 0;
-        if (!haveOffers && shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority)
+        if (!canReclaim && shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority)
         {
             return null;
         }
 
         var coverage = shares.Of(queue)!;
-        var haveBorrowers = haveOffers || shares.HaveBorrowers;
+        var haveBorrowers = canReclaim || shares.HaveBorrowers;
         foreach (var pod in queue.Waiting)
         {
             // Pending pods are sorted by priority.
@@ -169,12 +177,13 @@ internal sealed class VictimSelector(TimeProvider time)
                 continue;
             }
 
-            var preemptor = coverage.PreemptorOf(pod.Class, pod.Priority);
+            var preemptor = PreemptorOf(state, coverage, pod);
             if (!preemptor.IsCovered && pod.Priority <= queue.LowestPriority) continue;
             // Terminating pods will free capacity under the limit. Wait for them to learn how much more is needed.
             if (state.Queues.Tree.FindExceededLimit(queue.Node!, pod.Class.Requests) is var (limited, _)
                 && state.Terminating.Any(leaving => limited.Contains(leaving.Queue.Node)))
             {
+                if (pod.Guarantee is not null && !Starved.Exists(other => other.Class == pod.Class)) Starved.Add(pod);
                 continue;
             }
 
@@ -182,6 +191,14 @@ internal sealed class VictimSelector(TimeProvider time)
         }
 
         return null;
+    }
+
+    private static PreemptingPod PreemptorOf(ClusterState state, Coverage<ScheduledPod> coverage, ScheduledPod pod)
+    {
+        var preemptor = coverage.PreemptorOf(pod.Class, pod.Priority);
+        var guarantee = preemptor.IsCovered ? state.GuaranteeOf(pod) : null;
+        pod.Guarantee = guarantee?.Name;
+        return guarantee is null ? preemptor : preemptor with { Guarantee = guarantee };
     }
 
     private PreemptionCandidate<ScheduledPod>? Search(

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -11,6 +12,7 @@ using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Kernels;
 using ControlPlane.Scheduler.Packing;
+using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.State;
@@ -68,6 +70,9 @@ internal sealed class ClusterState
 
     public BudgetMap Budgets { get; } = new();
 
+    /// <summary>Whether <see cref="ClusterFeature.TenantIsolation"/> is enabled.</summary>
+    public bool IsolatesTenants { get; private set; }
+
     public GangMap Gangs { get; }
 
     public FrameworkMap Frameworks { get; }
@@ -95,6 +100,7 @@ internal sealed class ClusterState
         else if (kind == Offer.Resource.Kind) Offers.Apply(change);
         else if (kind == PodDisruptionBudget.Resource.Kind) Budgets.Apply(change);
         else if (kind == PodGroup.Resource.Kind || kind == CompositePodGroup.Resource.Kind) ApplyGroup(change);
+        else if (kind == ConfigMap.Resource.Kind) SetFeatures(change.New);
         else if (kind == Namespace.Resource.Kind)
         {
             Queues.Apply(change);
@@ -105,6 +111,14 @@ internal sealed class ClusterState
             _haveClaimsChanged = true;
         }
     }
+
+    /// <param name="switches">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
+    public void SetFeatures(ResourceObject? switches) =>
+        IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(switches?.As<ConfigMap>());
+
+    /// <summary>Returns the queue whose guarantee a pending pod can enforce against borrowers, or null.</summary>
+    public QueueNode? GuaranteeOf(ScheduledPod pod) =>
+        IsolatesTenants ? Queues.Tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests) : null;
 
     /// <summary>
     /// Recomputes the state that depends on queues, namespaces, claims and inter-pod affinity. Call once after a batch

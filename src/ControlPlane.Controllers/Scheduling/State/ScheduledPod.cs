@@ -58,6 +58,12 @@ internal sealed class ScheduledPod
     /// <summary>Whether the scheduler is preempting it.</summary>
     public bool IsVictim { get; set; }
 
+    /// <summary>The name of the queue whose guarantee it claimed in its last victim search, or null.</summary>
+    public string? Guarantee { get; set; }
+
+    /// <summary>Whether the scheduler has capped its grace period for another queue's guarantee.</summary>
+    public bool IsGraceCapped { get; set; }
+
     /// <summary>Whether its resources will be freed without further action.</summary>
     public bool IsTerminating => IsVictim || Pod.As<Pod>().Metadata.IsBeingDeleted;
 

@@ -18,7 +18,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
-public sealed class SchedulingLoopTests : IAsyncDisposable
+public sealed partial class SchedulingLoopTests : IAsyncDisposable
 {
     private readonly FakeTimeProvider _time = new(new(2026, 1, 1, 0, 1, 0, TimeSpan.Zero));
     private readonly CancellationTokenSource _stop = new();
