@@ -39,6 +39,7 @@ internal sealed class AdmissionChain(PipelineContext context, ImmutableArray<Adm
     public void Mutate(AdmissionRequest request)
     {
         foreach (var plugin in For(request.Target)) plugin.Mutate(request);
+        request.IsMutated = true;
     }
 
     public async Task MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)

@@ -56,6 +56,9 @@ internal class AdmissionRequest(AdmissionTarget target, Caller caller, StoreView
 
     public bool DryRun { get; init; }
 
+    /// <summary>Whether the built-in mutations have run once, so that the object is no longer the client's.</summary>
+    public bool IsMutated { get; set; }
+
     /// <summary>For a pod that accepts an offer, the writes of the pods that precede it. Otherwise null.</summary>
     public TransactionBuilder? OfferTransaction { get; init; }
 

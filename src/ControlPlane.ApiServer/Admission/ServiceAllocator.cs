@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
@@ -13,6 +14,9 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>Allocates unique cluster IPs and node ports to Services.</summary>
 internal sealed class ServiceAllocator
 {
+    /// <summary>With tenant isolation. About a fifth of the range.</summary>
+    public const int NodePortsPerNamespaceMax = 500;
+
     private const string HealthCheckPort = "healthCheckNodePort";
 
     private static readonly byte[] Start = ObjectKeys.Prefix(Service.Resource, null);
@@ -48,6 +52,7 @@ internal sealed class ServiceAllocator
         var admission = new ServiceAllocator(service, existing, view);
         admission.AdmitAddress();
         admission.AdmitPorts();
+        admission.CheckNamespaceLimit(service.Text("metadata", "namespace"));
         if (admission._errors.Any)
         {
             throw ApiErrors.Invalid(Service.Resource.Kind, service.Metadata().Text("name"), admission._errors);
@@ -131,54 +136,74 @@ internal sealed class ServiceAllocator
     private void AdmitPorts()
     {
         var ports = PortsOf(_spec).ToList();
+        var stored = PortsOf(_before).ToLookup(KeyOf, port => port.Number("nodePort") ?? 0);
+
+        // Entries with the same port and different protocols share a node port.
+        var twins = ports.ToLookup(port => port.Number("port"));
         var own = new HashSet<long>();
         for (var i = 0; i < ports.Count; i++)
         {
             var port = ports[i];
-            var before = PortsOf(_before).FirstOrDefault(old => IsSame(old, port)).Number("nodePort") ?? 0;
-            var given = port.Number("nodePort") ?? 0;
-            if (!HasNodePorts(_spec))
+            var (given, before) = (port.Number("nodePort") ?? 0, stored[KeyOf(port)].FirstOrDefault());
+            // A LoadBalancer that allocates no node ports can still request some.
+            if (!HasNodePorts(_spec) && !(_spec.Text("type") == "LoadBalancer" && given > 0))
             {
-                var isKept = _spec.Text("type") == "LoadBalancer" && given > 0;
-                if (!isKept && given > 0 && given != before)
+                if (given > 0 && given != before)
                 {
                     _errors.Forbidden($"spec.ports[{i}].nodePort", "may not be used when `type` is 'ClusterIP'");
                 }
 
-                if (!isKept) port.Remove("nodePort");
+                port.Remove("nodePort");
                 continue;
             }
 
             if (given == 0) given = before;
-            if (given == 0) given = AllocatePort(ports, port, own);
+            if (given == 0) given = AllocatePort(twins[port.Number("port")], $"{port.Number("port")}", own);
             else if (given != before) CheckPort(given, $"spec.ports[{i}].nodePort");
+            if (given == 0) return;
             own.Add(given);
             port["nodePort"] = given;
         }
 
         if (!ServiceTypes.HasHealthCheck(_spec)) return;
-        var stored = _before.Number(HealthCheckPort);
-        var wanted = _spec.Number(HealthCheckPort) ?? stored;
-        if (wanted is { } number && number != stored) CheckPort(number, $"spec.{HealthCheckPort}");
-        _spec[HealthCheckPort] = wanted ?? AllocatePort([], [], own);
+        var kept = _before.Number(HealthCheckPort);
+        var wanted = _spec.Number(HealthCheckPort) ?? kept;
+        if (wanted is { } number && number != kept) CheckPort(number, $"spec.{HealthCheckPort}");
+        _spec[HealthCheckPort] = wanted ?? AllocatePort([], "", own);
     }
 
-    // Entries with the same port and different protocols share a node port.
-    private long AllocatePort(List<JsonObject> ports, JsonObject port, HashSet<long> own)
+    /// <returns>0 if the range is full.</returns>
+    private long AllocatePort(IEnumerable<JsonObject> twins, string port, HashSet<long> own)
     {
         _hasAllocated = true;
-        var twin = ports.Find(
-            other => other != port && other.Number("port") == port.Number("port") && other.Number("nodePort") is > 0);
-        if (twin.Number("nodePort") is { } shared) return shared;
-        if (AddressPool.NodePorts.Allocate(
-            $"{_name}:{port.Number("port")}", new HashSet<long>(_allocations.Value.Ports.Concat(own))) is { } number)
+        if (twins.Select(twin => twin.Number("nodePort")).FirstOrDefault(number => number > 0) is { } shared)
         {
-            return number;
+            return shared;
+        }
+
+        if (AddressPool.NodePorts.Allocate(
+            $"{_name}:{port}", new HashSet<long>(_allocations.Value.Ports.Concat(own))) is { } free)
+        {
+            return free;
         }
 
         _errors.Invalid(
             "spec.ports", "[]", "failed to allocate a nodePort: range is full; delete services that are not used");
         return 0;
+    }
+
+    // A namespace that is over the limit keeps its ports, and can exchange them.
+    private void CheckNamespaceLimit(string @namespace)
+    {
+        var count = NodePortsOf(_spec).Count;
+        if (count <= NodePortsOf(_before).Count || !_view.IsEnabled(ClusterFeature.TenantIsolation)) return;
+        var start = ObjectKeys.Prefix(Service.Resource, @namespace);
+        var used = _view.Range(start, ObjectKeys.EndOf(start))
+            .Sum(record => Parsed.GetValue(record, AllocationsOf).Ports.Count) - NodePortsOf(_before).Count;
+        if (used + count <= NodePortsPerNamespaceMax) return;
+        _errors.Forbidden("spec.ports", $"needs {count} node ports, and the namespace's other Services have {used} of "
+            + $"the {NodePortsPerNamespaceMax} that it may use; remove ports, or set allocateLoadBalancerNodePorts: "
+            + "false on LoadBalancers");
     }
 
     private void CheckPort(long given, string path)
@@ -198,8 +223,10 @@ internal sealed class ServiceAllocator
     private static IEnumerable<JsonObject> PortsOf(JsonObject? spec) =>
         (spec?["ports"] as JsonArray ?? []).OfType<JsonObject>();
 
-    private static bool IsSame(JsonObject left, JsonObject right) =>
-        left.Number("port") == right.Number("port") && left.Text("protocol") == right.Text("protocol");
+    private static (long?, string) KeyOf(JsonObject port) => (port.Number("port"), port.Text("protocol"));
+
+    private static HashSet<long> NodePortsOf(JsonObject? spec) =>
+        [.. PortsOf(spec).Select(port => port.Number("nodePort")).Append(spec.Number(HealthCheckPort)).OfType<long>()];
 
     // Visits all other Services, but parses each stored version only once.
     private Allocations AllocationsOfOthers(byte[] self)
@@ -219,9 +246,7 @@ internal sealed class ServiceAllocator
     private static Allocations AllocationsOf(Store.Record service)
     {
         var spec = StoredObjects.ToDocument(service).Object("spec");
-        var ports = PortsOf(spec).Select(port => port.Number("nodePort")).Append(spec.Number(HealthCheckPort));
-        return new(AddressPool.TryNumber(spec.Text("clusterIP"), out var address) ? [address] : [],
-            [.. ports.OfType<long>()]);
+        return new(AddressPool.TryNumber(spec.Text("clusterIP"), out var address) ? [address] : [], NodePortsOf(spec));
     }
 
     private sealed record Allocations(HashSet<long> Addresses, HashSet<long> Ports);

@@ -42,5 +42,12 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
 
     public bool IsAnonymous => ReferenceEquals(this, Anonymous);
 
-    public bool IsIn(string group) => Groups.Contains(group);
+    /// <summary>Whether someone outside <see cref="Masters"/> is impersonating this user.</summary>
+    internal bool IsImpersonatedByUser { get; init; }
+
+    /// <summary>
+    /// Tests a group for built-in permissions. <see cref="Masters"/> counts only if the authenticated caller is in it,
+    /// because a role can grant impersonation (ADR 85). Role bindings match <see cref="Groups"/> instead.
+    /// </summary>
+    public bool IsIn(string group) => Groups.Contains(group) && !(IsImpersonatedByUser && group == Masters);
 }

@@ -31,7 +31,11 @@ public static partial class Denials
 
     private static string RemedyFor(Caller caller, in AccessRequest request)
     {
-        if (!request.IsResource && ServerRoutes.Find(request) is { } route) return $"; it is for {route.Audience}";
+        if (!request.IsResource && ServerRoutes.Find(request) is { } route)
+        {
+            return $"; it is for {route.Audience}{(caller.IsImpersonatedByUser ? ", and --as does not open it" : "")}";
+        }
+
         // Nobody should widen an agent's permissions, and kubectl rejects the other two verbs.
         if (caller.IsIn(Caller.Nodes) || request.Verb is "" or "use") return "";
         if (PluginUser.RemedyFor(caller, request) is { } interest) return interest;

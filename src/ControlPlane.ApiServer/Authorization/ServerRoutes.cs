@@ -14,10 +14,13 @@ internal static class ServerRoutes
     public const string PluginReviews = Root + "plugin-reviews";
 
     private static readonly Policy Administrators = new($"administrators (the group {Caller.Masters})", _ => false);
-    private static readonly Policy Agents = new("agents", caller => caller.IsIn(Caller.Nodes));
 
-    private static readonly Policy Joining =
-        new("agents and holders of a join token", caller => caller.IsIn(Caller.Joining) || caller.IsIn(Caller.Nodes));
+    // These routes issue node certificates and carry other users' sessions, so the right to impersonate is not enough.
+    private static readonly Policy Agents =
+        new("agents", caller => caller.IsIn(Caller.Nodes) && !caller.IsImpersonatedByUser);
+
+    private static readonly Policy Joining = new("agents and holders of a join token",
+        caller => (caller.IsIn(Caller.Joining) || caller.IsIn(Caller.Nodes)) && !caller.IsImpersonatedByUser);
 
     // The endpoint limits a plug-in to its own reviews.
     private static readonly Policy Plugins =

@@ -59,8 +59,8 @@ internal sealed class WebhookAdmission(
 
     public override async ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
-        // Plug-ins run on the servers, so the right to configure webhooks must not include changing them.
-        if (WebhooksFor(request) is not [_, ..] all || PluginSecretAdmission.IsPlugin(request)) return;
+        // The right to configure webhooks must not include changing reserved records, such as the code of plug-ins.
+        if (WebhooksFor(request) is not [_, ..] all || ReservedNames.RecordOf(request) is not null) return;
         var reviewed = new ReviewedRequest(request, context, authorizer);
         // Reinvocable webhooks that have been called, and those among them that have not seen the latest change.
         var (called, outdated) = (new HashSet<Webhook>(), new HashSet<Webhook>());
@@ -88,9 +88,9 @@ internal sealed class WebhookAdmission(
                 outdated.UnionWith(called);
             }
 
-            if (PluginSecretAdmission.IsPlugin(request))
+            if (ReservedNames.RecordOf(request) is not null)
             {
-                throw webhook.Failure($"admission webhook \"{webhook.Name}\" turned the Secret into a plug-in");
+                throw webhook.Failure($"admission webhook \"{webhook.Name}\" turned the object into a reserved record");
             }
 
             if (webhook.IsReinvoked) called.Add(webhook);

@@ -71,7 +71,14 @@ internal sealed class Impersonation
 
         var implied = _user == Caller.Anonymous.Name ? Caller.Unauthenticated : Caller.Authenticated;
         if (!groups.Contains(implied) && !groups.Contains(Caller.Unauthenticated)) groups = groups.Add(implied);
-        return original with { Name = _user, Groups = groups, Uid = _uid, Extra = _extra.ToImmutableDictionary() };
+        return original with
+        {
+            Name = _user,
+            Groups = groups,
+            Uid = _uid,
+            Extra = _extra.ToImmutableDictionary(),
+            IsImpersonatedByUser = !original.IsIn(Caller.Masters),
+        };
     }
 
     private static AccessRequest Permission(string group, string resource, string name, string? subresource = null) =>

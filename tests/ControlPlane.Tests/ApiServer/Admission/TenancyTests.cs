@@ -1,10 +1,12 @@
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Tests.ApiServer.Writes;
 
@@ -67,24 +69,41 @@ public sealed class TenancyTests
             TestPipeline.Parse(PodOn("n1", cpu)), TestPipeline.Request(), default);
     }
 
-    [Theory]
-    [InlineData("plugin.website.0a.0", "Opaque")]
-    [InlineData("innocent", "controlplane.dev/plugin")]
-    public async Task Only_system_masters_writes_the_Secrets_of_plug_ins(string name, string type)
+    [Fact]
+    public async Task With_tenant_isolation_a_namespace_gets_only_a_part_of_the_node_ports()
     {
+        const int Limit = ServiceAllocator.NodePortsPerNamespaceMax;
         await using var api = await TestPipeline.StartAsync();
         await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        var body = $"metadata: {{namespace: kube-system}}, type: {type}";
-        await RejectedAsync(api.CreateAsync(Secret.Resource, name, body, TestPipeline.Request(Alice)));
-        var secret = await api.CreateAsync(Secret.Resource, name, body);
-        await RejectedAsync(api.PatchAsync(secret.Key, "stringData: {piece: x}", TestPipeline.Request(Alice)));
-        await RejectedAsync(
-            api.Pipeline.DeleteAsync(secret.Key, new(Alice, null, null, null, null, false, []), default));
-        await api.CreateAsync(Secret.Resource, "other", "metadata: {namespace: kube-system}",
-            TestPipeline.Request(Alice));
+        await api.CreateAsync(Namespace.Resource, "blue", "spec: {}");
+        var old = await api.CreateAsync(Service.Resource, "old", WithNodePorts(Limit + 2));
+        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
+            "metadata: {namespace: kube-system}, data: {tenant-isolation: 'true'}");
 
-        static async Task RejectedAsync(Task write) =>
-            Assert.Contains("only system:masters", (await Assert.ThrowsAsync<ApiException>(() => write)).Message);
+        await api.PatchAsync(old.Key, WithNodePorts(Limit + 1));
+        await api.PatchAsync(old.Key, WithNodePorts(Limit - 1));
+        await api.CreateAsync(Service.Resource, "last", WithNodePorts(1));
+        var error = await Assert.ThrowsAsync<ApiException>(() => api.PatchAsync(old.Key, WithNodePorts(Limit)));
+        Assert.Contains($"needs {Limit} node ports, and the namespace's other Services have 1 of", error.Message);
+        await api.CreateAsync(Service.Resource, "web", $"metadata: {{namespace: blue}}, {WithNodePorts(1)}");
+
+        static string WithNodePorts(int count) => "spec: {type: NodePort, ports: ["
+            + string.Join(", ", Enumerable.Range(1, count).Select(port => $"{{name: p{port}, port: {port}}}")) + "]}";
+    }
+
+    [Theory]
+    [InlineData(22, "not in the valid range")]
+    [InlineData(30_080, "already allocated")]
+    public async Task A_load_balancer_without_allocation_cannot_request_any_node_port(int port, string message)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Service.Resource, "first", Requesting(30_080));
+        var error = await Assert.ThrowsAsync<ApiException>(
+            () => api.CreateAsync(Service.Resource, "b", Requesting(port)));
+        Assert.Contains(message, error.Message);
+
+        static string Requesting(int port) => "spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, "
+            + $"ports: [{{port: 80, nodePort: {port}}}]}}";
     }
 
     private static string InQueue(string queue) => $"metadata: {{labels: {{controlplane.dev/queue: {queue}}}}}";

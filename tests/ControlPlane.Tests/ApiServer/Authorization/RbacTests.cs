@@ -1,5 +1,11 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Selectors;
+using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Live;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Client;
 
@@ -173,6 +179,58 @@ public sealed class RbacTests(ServerFixture server) : IClassFixture<ServerFixtur
             """{"username":"ann","uid":"x","groups":["x","system:authenticated"],"extra":{"a.test/scope":["x"]}}""",
             (await joe.ResponseAsync("POST", WhoAmI, "")).Response.At("status", "userInfo")!.ToJsonString());
         Assert.Equal(403, await joe.CodeAsync("POST", "/controlplane/v1/dashboard-links"));
+    }
+
+    [Fact]
+    public void An_impersonated_group_opens_server_routes_only_for_an_administrator()
+    {
+        const string Join = INodeAuthority.JoinPath;
+        foreach (var (group, path) in (ReadOnlySpan<(string, string)>)
+            [(Caller.Nodes, Join), (Caller.Joining, Join), (Caller.Nodes, AgentStream.Path)])
+        {
+            var wanted = Impersonation.Extract(new HeaderDictionary
+            {
+                ["Impersonate-User"] = "x",
+                ["Impersonate-Group"] = group,
+            })!;
+            var route = ServerRoutes.Find(new("post", "", "", null, null, null, path))!;
+            Assert.True(route.Admits(wanted.ApplyTo(Caller.Server)));
+            Assert.False(route.Admits(wanted.ApplyTo(new("ops", [Caller.Authenticated]))));
+        }
+    }
+
+    [Fact]
+    public async Task Impersonating_system_masters_gives_its_role_but_no_server_administration()
+    {
+        var binding = await server.GrantAsync(
+            "joe", null, "apiGroups: [''], resources: [users, groups], verbs: [impersonate]");
+        using HttpClient joe = server.As("x", ServerFixture.NobodyToken), admin = server.As("x");
+        joe.DefaultRequestHeaders.Add("Impersonate-Group", Caller.Masters);
+        admin.DefaultRequestHeaders.Add("Impersonate-Group", Caller.Masters);
+        const string Features = "/api/v1/namespaces/kube-system/configmaps/controlplane-features?dryRun=All";
+        try
+        {
+            Assert.Equal(200, await joe.CodeAsync("GET", "/api/v1/secrets"));
+            var (_, denial) = await joe.ResponseAsync("GET", "/controlplane/v1/snapshot");
+            Assert.Contains("--as does not open it", denial.Text("message"));
+            Assert.Equal(403, await joe.CodeAsync("PATCH", Features, "data: {a: b}"));
+            Assert.Equal(200, await admin.CodeAsync("PATCH", Features, "data: {a: b}"));
+        }
+        finally
+        {
+            await server.Admin.CodeAsync("DELETE", binding);
+        }
+    }
+
+    [Fact]
+    public async Task A_name_with_the_characters_of_a_field_selector_selects_its_object()
+    {
+        const string Name = @"a=b,c\d";
+        var roles = RbacSetup.PathOf("Role", "default");
+        Assert.Equal(201, await server.Admin.CodeAsync("POST", roles, $"metadata: {{name: '{Name}'}}"));
+        var (_, list) = await server.Admin.ResponseAsync(
+            "GET", $"{roles}?fieldSelector={Uri.EscapeDataString(FieldSelector.ForName(Name))}");
+        Assert.Equal(Name, Assert.Single(list.Items("items")).Text("metadata", "name"));
     }
 
     [Fact]

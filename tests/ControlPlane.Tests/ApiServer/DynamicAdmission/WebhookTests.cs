@@ -240,8 +240,8 @@ public sealed class WebhookTests : IAsyncLifetime
         await MutatingAsync($"{_backend.Webhook("a", FakeBackend.Patched(patch))}, {Everything}");
         await _api.CreateAsync(Secret.Resource, "plugin.a", Secrets);
         Assert.Equal("", Calls);
-        Assert.Contains(
-            "into a plug-in", (await RejectedAsync(_api.CreateAsync(Secret.Resource, "b", Secrets))).Message);
+        Assert.Contains("into a reserved record",
+            (await RejectedAsync(_api.CreateAsync(Secret.Resource, "b", Secrets))).Message);
     }
 
     internal static async Task<ApiStatus> RejectedAsync(Task write) =>

@@ -1,0 +1,88 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.RuntimeClasses;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.ApiServer.Admission.Tenancy;
+
+/// <summary>Who may write a reserved name, besides the server and administrators.</summary>
+internal enum ReservedFor
+{
+    /// <summary>Nobody.</summary>
+    System,
+
+    /// <summary>Whoever places the pod, by binding it or by accepting an offer.</summary>
+    Scheduler,
+
+    /// <summary>The node's agent.</summary>
+    Agent,
+
+    /// <summary>Whoever creates the object, and only then. Such an annotation is immutable for everyone.</summary>
+    Creator,
+}
+
+internal sealed record ReservedAnnotation(ResourceDescriptor Resource, string Name, ReservedFor Writer);
+
+/// <summary>An object in <c>kube-system</c>.</summary>
+/// <param name="Name">The name. A final <c>*</c> matches any suffix, and a final <c>HASH</c> 32 hex digits.</param>
+/// <param name="Content">Completes "it holds …".</param>
+internal sealed record ReservedRecord(
+    ResourceDescriptor Resource, string Name, string Content, ReservedFor Writer = ReservedFor.System)
+{
+    /// <summary>A prefix of <c>type</c> that reserves a Secret of any name, or null.</summary>
+    public string? Type { get; init; }
+
+    public bool Matches(string name, JsonObject? document) =>
+        (Type is not null && document.Text("type").StartsWith(Type, StringComparison.Ordinal)) || Name switch
+        {
+            [.. var prefix, '*'] => name.StartsWith(prefix, StringComparison.Ordinal),
+            [.. var prefix, 'H', 'A', 'S', 'H'] => name.StartsWith(prefix, StringComparison.Ordinal)
+                && name.Length == prefix.Length + 32 && name[prefix.Length..].All(char.IsAsciiHexDigitLower),
+            _ => name == Name,
+        };
+}
+
+/// <summary>
+/// The annotations and records that the system decides by, and that a role therefore does not open. A test compares
+/// them with the reference page of annotations.
+/// </summary>
+internal static class ReservedNames
+{
+    public static ImmutableArray<ReservedAnnotation> Annotations { get; } =
+    [
+        new(Pod.Resource, RuntimeClassAdmission.HandlerAnnotation, ReservedFor.System),
+        new(Pod.Resource, Pod.GpusAnnotation, ReservedFor.Scheduler),
+        new(Pod.Resource, Offer.Annotation, ReservedFor.Scheduler),
+        // Pod Security checks it only on create.
+        new(Pod.Resource, DynamicPorts.Annotation, ReservedFor.Creator),
+        new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),
+        new(Node.Resource, Node.AgentAnnotation, ReservedFor.Agent),
+        new(Node.Resource, ExposedStatus.NodeAnnotation, ReservedFor.Agent),
+    ];
+
+    public static ImmutableArray<ReservedRecord> Records { get; } =
+    [
+        new(ConfigMap.Resource, ClusterFeature.Key.Name, "the feature switches"),
+        new(ConfigMap.Resource, ClusterRanges.ConfigMapName, "the cluster's address ranges"),
+        new(ConfigMap.Resource, "controlplane-backup", "the status of backups"),
+        new(ConfigMap.Resource, "extension-apiserver-authentication", "the CAs that aggregated APIs trust"),
+        new(ConfigMap.Resource, "user-HASH", "a user, whose tokens are bound to it"),
+        new(Secret.Resource, "plugin.*", "code that runs on the servers") { Type = "controlplane.dev/plugin" },
+        // A plug-in that runs outside the servers creates its own key.
+        new(Secret.Resource, "plugin-key.*", "the key of a plug-in's call results", ReservedFor.Creator),
+        new(Lease.Resource, "mesos-leader", "the address to which Mesos frameworks are redirected"),
+    ];
+
+    /// <summary>Returns the record that a request's object is, before or after the write, or null.</summary>
+    public static ReservedRecord? RecordOf(AdmissionRequest request) => request.Namespace != "kube-system" ? null
+        : Records.Where(record => record.Resource == request.Resource).FirstOrDefault(record =>
+            record.Matches(request.Name, request.Object) || record.Matches(request.Name, request.OldObject));
+}
