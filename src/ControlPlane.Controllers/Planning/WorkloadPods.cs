@@ -4,9 +4,11 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.DaemonSets;
 using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Controllers.StatefulSets;
 
 namespace ControlPlane.Controllers.Planning;
 
@@ -31,11 +33,14 @@ public static class WorkloadPods
         if (workload.Resource.Kind == DaemonSet.Resource.Kind) return OfDaemonSet(workload.As<DaemonSet>(), nodes);
         var spec = document.Object("spec", "jobTemplate", "spec") ?? document.Object("spec")!;
         var template = PodTemplate.From(JsonSerializer.SerializeToElement(raw));
-        return
-        [
-            .. Enumerable.Range(0, CountOf(spec))
-                .Select(index => template.ToPodDocument(workload.Namespace!, $"{workload.Name}-{index}", null)),
-        ];
+        var set = workload.Resource.Kind == StatefulSet.Resource.Kind ? workload.As<StatefulSet>() : null;
+        return [.. Enumerable.Range(0, CountOf(spec)).Select(index =>
+        {
+            var name = $"{workload.Name}-{index + (spec.Number("ordinals", "start") ?? 0)}";
+            var pod = template.ToPodDocument(workload.Namespace!, name, null);
+            if (set is not null) PodClaims.AddVolumes(set, name, pod.ObjectOrNew("spec"));
+            return pod;
+        })];
     }
 
     /// <summary>Returns the name that <see cref="Of"/> gives to a DaemonSet's pod on a node.</summary>

@@ -4,7 +4,6 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Clients;
 
@@ -63,10 +62,11 @@ internal sealed class DryRun(IResourceClient client, ServedResources resources, 
         return applied;
     }
 
-    /// <summary>Returns a pod as it would be stored, with its priority and its namespace's defaults.</summary>
-    public Task<ResourceObject> CreatePodAsync(string? place, JsonObject pod, CancellationToken cancellationToken) =>
+    /// <summary>Returns an object that a controller would create as it would be stored, with its defaults.</summary>
+    public Task<ResourceObject> CreateAsync(
+        ResourceDescriptor resource, string? place, JsonObject document, CancellationToken cancellationToken) =>
         (_copy?.Client ?? client).CreateAsync(
-            Pod.Resource, place, Manifests.Bytes(pod), WriteQuery.Default with { DryRun = true }, cancellationToken);
+            resource, place, Manifests.Bytes(document), WriteQuery.Default with { DryRun = true }, cancellationToken);
 
     public ValueTask DisposeAsync() => _copy?.DisposeAsync() ?? ValueTask.CompletedTask;
 

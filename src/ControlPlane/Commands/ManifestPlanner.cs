@@ -5,6 +5,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Planning;
@@ -37,7 +38,6 @@ internal static class ManifestPlanner
             existing.Add(applied);
         }
 
-        existing = [.. existing.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
         var nodes = existing.FindAll(item => item.Resource.Kind == Node.Resource.Kind);
         var wanted = new List<(ResourceKey Key, int StayingCount, List<ResourceObject> Pods)>();
         foreach (var applied in objects)
@@ -52,10 +52,12 @@ internal static class ManifestPlanner
             existing.RemoveAll(stays
                 ? pod => present.Waiting.Contains(pod) || present.Surplus.Contains(pod)
                 : running.Contains);
-            wanted.Add((applied.Key, present.PlacedCount,
-                [.. present.Waiting, .. await AdmitAsync(dryRun, applied, present.Missing, cancellationToken)]));
+            var added = (await AdmitAsync(dryRun, applied, present.Missing, cancellationToken)).ToList();
+            await AddClaimsAsync(dryRun, applied, added, existing, cancellationToken);
+            wanted.Add((applied.Key, present.PlacedCount, [.. present.Waiting, .. added]));
         }
 
+        existing = [.. existing.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
         var placements = PlacementPlanner.Plan(existing, [.. wanted.SelectMany(one => one.Pods)])
             .ToDictionary(pod => pod.Pod.Uid);
         return wanted.ConvertAll(one => new ObjectPlan(
@@ -99,14 +101,55 @@ internal static class ManifestPlanner
         }
     }
 
+    /// <summary>Adds the claims that controllers would create from templates for new pods.</summary>
+    private static async Task AddClaimsAsync(DryRun dryRun, ResourceObject workload, List<ResourceObject> pods,
+        List<ResourceObject> existing, CancellationToken cancellationToken)
+    {
+        var resource = PersistentVolumeClaim.Resource;
+        var templates = workload.ToDocument().Items("spec", "volumeClaimTemplates").ToList();
+        var present = existing
+            .Where(item => item.Resource.Kind == resource.Kind && item.Namespace == workload.Namespace)
+            .Select(item => item.Name).ToHashSet();
+        var admittedByVolume = new Dictionary<string, ResourceObject>();
+        foreach (var pod in pods)
+        {
+            foreach (var volume in pod.As<Pod>().Spec.Volumes)
+            {
+                var template = volume.Ephemeral?.VolumeClaimTemplate is { } own ? JsonObject.Create(own)
+                    : templates.Find(one => one.Text("metadata", "name") == volume.Name);
+                if (template is null || volume.ClaimNameIn(pod.Name) is not { } name || !present.Add(name)) continue;
+
+                // Admission fills in the default storage class.
+                if (!admittedByVolume.TryGetValue(volume.Name, out var admitted))
+                {
+                    admittedByVolume[volume.Name] = admitted = await dryRun.CreateAsync(resource, pod.Namespace, new()
+                    {
+                        ["apiVersion"] = "v1",
+                        ["kind"] = resource.Kind.Kind,
+                        ["metadata"] = new JsonObject { ["name"] = name },
+                        ["spec"] = template["spec"]?.DeepClone(),
+                    }, cancellationToken);
+                }
+
+                var claim = admitted.ToDocument();
+                var uid = $"{pod.Uid}/{name}";
+                (claim.Metadata()["name"], claim.Metadata()["uid"]) = (name, uid);
+                claim.Metadata()["ownerReferences"] =
+                    new JsonArray(new JsonObject { ["kind"] = "Pod", ["uid"] = pod.Uid, ["controller"] = true });
+                existing.Add(new(resource, pod.Namespace, name, uid, 1, Encoding.UTF8.GetBytes(claim.ToJsonString())));
+            }
+        }
+    }
+
     /// <summary>Returns the pods after admission, with their priority and their namespace's defaults.</summary>
     private static async Task<IEnumerable<ResourceObject>> AdmitAsync(DryRun dryRun, ResourceObject workload,
         ImmutableArray<JsonObject> pods, CancellationToken cancellationToken)
     {
         if (pods.IsEmpty) return [];
         var isPod = workload.Resource.Kind == Pod.Resource.Kind;
-        // The pods are identical except for node affinity, so admit only the first.
-        var admitted = isPod ? workload : await dryRun.CreatePodAsync(workload.Namespace, pods[0], cancellationToken);
+        // The pods are identical except for node affinity and claim names, so admit only the first.
+        var admitted = isPod ? workload
+            : await dryRun.CreateAsync(Pod.Resource, workload.Namespace, pods[0], cancellationToken);
         return pods.Select(pod =>
         {
             var document = admitted.ToDocument();
@@ -114,6 +157,7 @@ internal static class ManifestPlanner
             var uid = $"{workload.Resource.Kind}/{workload.Namespace}/{workload.Name}/{name}";
             (document.Metadata()["name"], document.Metadata()["uid"]) = (name, uid);
             if (pod.Object("spec", "affinity") is { } affinity) document["spec"]!["affinity"] = affinity.DeepClone();
+            if (pod.At("spec", "volumes") is { } volumes) document["spec"]!["volumes"] = volumes.DeepClone();
             return new ResourceObject(Pod.Resource, workload.Namespace, name, uid, 1,
                 Encoding.UTF8.GetBytes(document.ToJsonString()));
         });
