@@ -334,6 +334,16 @@ public sealed class ApiConnection : IDisposable
     private ServerUnreachableException Unreachable(Uri server, HttpMethod method, bool wasSent, Exception error)
     {
         var origin = _config.Source.Length == 0 ? "" : $" (from {_config.Source})";
+
+        // With TLS 1.3, a server rejects a client certificate by closing the connection after the handshake.
+        if (error is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
+            && _config.ClientCertificate?.Invoke().NotAfter.ToUniversalTime() is { } end
+            && end <= _time.GetUtcNow().UtcDateTime)
+        {
+            return new($"the client certificate{origin} expired on {end:yyyy-MM-dd}; get a new one. A server keeps "
+                + "a current administrator's kubeconfig in its data directory", wasSent, error);
+        }
+
         if (error is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError })
         {
             return new($"cannot make a secure connection to {server.GetLeftPart(UriPartial.Authority)}{origin}:"

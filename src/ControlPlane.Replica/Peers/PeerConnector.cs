@@ -20,6 +20,9 @@ internal sealed class PeerConnector(
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
+    private const string RotationRemedy = "If a server was down while the CA was rotated, copy pki/keyring.json and "
+        + "the encryption key file to it from another server, and restart it";
+
     /// <summary>The response to every handshake if there is no allow list.</summary>
     public HelloResponse? Rejection { get; init; }
 
@@ -31,12 +34,14 @@ internal sealed class PeerConnector(
         var (host, port) = PeerAddress.SplitAddress(target);
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         Stream? stream = null;
+        var isSecured = false;
         try
         {
             TcpKeepAlive.Apply(socket);
             await socket.ConnectAsync(host, port, cancellationToken);
             stream = StreamOf(socket);
             if (tls is not null) await SecureAsync((PeerStream)stream, host, tls, cancellationToken);
+            isSecured = tls is not null;
             await Frame.WriteAsync(
                 stream,
                 new Hello(
@@ -60,6 +65,14 @@ internal sealed class PeerConnector(
         {
             if (stream is not null) await stream.DisposeAsync();
             socket.Dispose();
+
+            // With TLS 1.3, a peer rejects this server's certificate by closing the connection after the handshake.
+            if (exception is AuthenticationException || isSecured && exception is IOException and not RejectedException)
+            {
+                throw new IOException(
+                    $"connect to {target}: {exception.Message.TrimEnd('.')}. {RotationRemedy}", exception);
+            }
+
             throw exception as IOException ?? new IOException($"connect to {target}: {exception.Message}", exception);
         }
         catch
@@ -113,6 +126,12 @@ internal sealed class PeerConnector(
             await stream.ReadAtLeastAsync(new byte[1], 1, throwOnEndOfStream: false, cancellationToken);
             await stream.DisposeAsync();
             return null;
+        }
+        catch (AuthenticationException untrusted) when (untrusted.Message.Contains("certificate chain"))
+        {
+            await stream.DisposeAsync();
+            throw new AuthenticationException(
+                $"its certificate is not from a CA that this server trusts. {RotationRemedy}", untrusted);
         }
         catch
         {

@@ -170,8 +170,8 @@ internal static class AgentCommand
 
         if (servers is null || token is null)
         {
-            throw new UsageException(
-                $"{directory} has no certificate for node {scope} yet: specify --server URL and --token-file FILE "
+            throw new UsageException(NodeCredentials.ExpiryOf(directory, scope, TimeProvider.System)
+                ?? $"{directory} has no certificate for node {scope} yet: specify --server URL and --token-file FILE "
                 + "(or the token in CONTROLPLANE_TOKEN). Create a token with `controlplane token create`.");
         }
 

@@ -77,6 +77,16 @@ internal sealed class NodeCredentials
         return new(path, scope, config, time);
     }
 
+    /// <summary>Returns why the stored certificate is unusable and what to do, if it has expired. Else null.</summary>
+    public static string? ExpiryOf(string directory, NodeScope scope, TimeProvider time) =>
+        File.Exists(PathIn(directory))
+        && KubeConfig.Load(PathIn(directory)).Resolve().ClientCertificate?.Invoke() is { } certificate
+        && certificate.GetNameInfo(X509NameType.SimpleName, false) == scope.UserName
+        && certificate.NotAfter.ToUniversalTime() is var end && end <= time.GetUtcNow().UtcDateTime
+            ? $"the certificate of node {scope} expired on {end:yyyy-MM-dd}. Start the agent with --server URL and "
+                + $"--token-file FILE, with a token from `controlplane token create --node {scope}`"
+            : null;
+
     /// <summary>Issues credentials for an agent in the server's own process. They are not stored.</summary>
     public static NodeCredentials InProcess(PkiDirectory identity, Uri server, NodeScope scope) =>
         new(null, scope, new()
@@ -248,8 +258,10 @@ internal sealed class NodeCredentials
         }
         catch (ApiException rejection) when (rejection.Status.Code == 401)
         {
+            // An agent that has joined before needs a token for its existing node.
+            var option = path is not null && File.Exists(path) ? $" --node {scope}" : "";
             throw new CommandException("the servers do not accept the join token: it has expired, or was created "
-                + "for another cluster. Create a new one with `controlplane token create`");
+                + $"for another cluster. Create a new one with `controlplane token create{option}`");
         }
         catch (ApiException busy) when (busy.Status.Code is 429 or 503)
         {

@@ -78,6 +78,28 @@ public sealed class JoiningTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_expired_certificate_is_named_with_its_date_and_the_remedy()
+    {
+        var directory = Path.Combine(_directory, "agent");
+        var joined = await JoinAsync(directory, "a1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
+        Assert.Null(NodeCredentials.ExpiryOf(directory, new("a1"), _time));
+        var end = $"expired on {joined.Config.ClientCertificate!().NotAfter.ToUniversalTime():yyyy-MM-dd}";
+        _time.Advance(TimeSpan.FromDays(400));
+        Assert.Matches($"{end}.*token create --node a1", NodeCredentials.ExpiryOf(directory, new("a1"), _time));
+
+        // The server closes the connection of a client whose certificate has expired.
+        using var key = ECDsa.Create();
+        var now = DateTimeOffset.UtcNow;
+        using var expired = new CertificateRequest("CN=admin", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(now.AddDays(-9), now.AddDays(-2));
+        using var connection = new ApiConnection(
+            joined.Config with { ClientCertificate = () => expired, ClientCertificateContext = null });
+        var error = await Assert.ThrowsAsync<ServerUnreachableException>(
+            () => connection.FetchAsync(HttpMethod.Get, "/api"));
+        Assert.Contains($"expired on {now.AddDays(-2):yyyy-MM-dd}", error.Message);
+    }
+
+    [Fact]
     public async Task A_token_is_valid_only_for_joining()
     {
         var config = await JoinToken.Parse(_identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token)

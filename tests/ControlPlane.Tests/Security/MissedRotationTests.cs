@@ -1,0 +1,32 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using ControlPlane.Harness;
+using ControlPlane.Replica.Peers;
+using ControlPlane.Security;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace ControlPlane.Tests.Security;
+
+public sealed class MissedRotationTests
+{
+    [Fact]
+    public async Task Both_ends_name_the_files_to_copy_when_a_peer_is_from_an_untrusted_ca()
+    {
+        using var scratch = new Scratch();
+        var current = PkiDirectory.OpenOrCreate(scratch["current"], ["127.0.0.1"], TimeProvider.System);
+        var retired = PkiDirectory.OpenOrCreate(scratch["retired"], ["127.0.0.1"], TimeProvider.System);
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        PeerConnector ConnectorOf(PkiDirectory own) =>
+            new(new(Guid.Empty, 0, "s1"), new("s1", 0, 0), "", new(own.Certificate, current.Trust), null);
+
+        var dialing = ConnectorOf(retired)
+            .ConnectAsync($"{listener.LocalEndpoint}", default, ConnectionKind.Join, default);
+        var socket = await listener.AcceptSocketAsync();
+        var accepted = await Assert.ThrowsAsync<AuthenticationException>(
+            () => ConnectorOf(current).AcceptAsync(socket, NullLogger.Instance, default));
+        Assert.Contains("pki/keyring.json", accepted.Message);
+        Assert.Contains("pki/keyring.json", (await Assert.ThrowsAsync<IOException>(() => dialing)).Message);
+    }
+}
