@@ -159,7 +159,7 @@ internal sealed class AdmissionClient : IAsyncDisposable
         {
             var found = await _client.GetAsync(new(Endpoints.Resource, "default", "kubernetes"), cancellationToken);
             return from subset in found.As<Endpoints>().Subsets
-                   from address in subset.Addresses
+                   from address in subset.Addresses.Concat(subset.NotReadyAddresses)
                    from port in subset.Ports
                    select new UriBuilder(_connection.CurrentServer.Scheme, address.Ip, port.Port).Uri;
         }

@@ -45,6 +45,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private readonly ApiPipeline _pipeline;
     private readonly CancellationTokenSource _stopping;
     private readonly Task _bootstrap;
+    private readonly Task _endpoints;
     private readonly Task _revocations;
     private readonly Task _availability;
     private readonly Task _imageSync;
@@ -56,7 +57,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         WebApplication app,
         ApiPipeline pipeline,
         CancellationTokenSource stopping,
-        Task bootstrap,
+        Bootstrap bootstrap,
         IPodLogs logs,
         AgentSessions sessions,
         IdentityServices identities,
@@ -67,7 +68,12 @@ public sealed class ApiServerHost : IAsyncDisposable
         _app = app;
         _pipeline = pipeline;
         _stopping = stopping;
-        _bootstrap = bootstrap;
+        _bootstrap = RunUntilStoppedAsync(bootstrap.RunAsync, stopping.Token);
+        _endpoints = RunUntilStoppedAsync(async token =>
+        {
+            await _bootstrap.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await bootstrap.MaintainEndpointsAsync(token);
+        }, stopping.Token);
         _exec = new(sessions, stopping.Token);
         _authenticator = identities.Authenticator;
         Addresses = addresses;
@@ -75,7 +81,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         Logs = logs;
         (Tokens, Revocations, Oidc) = (identities.Issuer, identities.Revocations, identities.Oidc);
         _revocations = Revocations.RunAsync(stopping.Token);
-        _availability = aggregator.Monitor.RunAsync(bootstrap, stopping.Token);
+        _availability = aggregator.Monitor.RunAsync(_bootstrap, stopping.Token);
         (Images, _imageSync) = (images, images?.RunAsync(stopping.Token) ?? Task.CompletedTask);
     }
 
@@ -188,8 +194,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             var addresses = bound.Select(address => new Uri(address)).ToList();
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
-                app, pipeline, stopping, RunBootstrapAsync(bootstrap, stopping.Token), logs, sessions, identities,
-                aggregator, addresses, images)
+                app, pipeline, stopping, bootstrap, logs, sessions, identities, aggregator, addresses, images)
             { Metrics = metrics };
         }
         catch
@@ -264,6 +269,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         _isStopped = true;
         await _stopping.CancelAsync();
         await _bootstrap;
+        await _endpoints;
         await _revocations;
         await _availability;
         await _imageSync;
@@ -368,15 +374,15 @@ public sealed class ApiServerHost : IAsyncDisposable
             logging.CreateLogger<ApiMiddleware>());
     }
 
-    private static async Task RunBootstrapAsync(Bootstrap bootstrap, CancellationToken stopping)
+    private static async Task RunUntilStoppedAsync(Func<CancellationToken, Task> run, CancellationToken stopping)
     {
         try
         {
-            await bootstrap.RunAsync(stopping);
+            await run(stopping);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // Stopped before the cluster had a leader. The next start bootstraps it.
+            // The next start completes whatever is left.
             return;
         }
     }

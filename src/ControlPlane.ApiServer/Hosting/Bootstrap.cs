@@ -31,6 +31,7 @@ internal sealed partial class Bootstrap(
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
     private volatile bool _isDone;
+    private EndpointPublisher? _endpoints;
 
     /// <summary>True once all objects exist.</summary>
     public bool IsDone => _isDone;
@@ -70,6 +71,10 @@ internal sealed partial class Bootstrap(
             }
         }
     }
+
+    /// <summary>Keeps the servers' endpoints current until canceled. Call it after <see cref="RunAsync"/>.</summary>
+    public Task MaintainEndpointsAsync(CancellationToken cancellationToken) =>
+        _endpoints?.RunAsync(cancellationToken) ?? Task.CompletedTask;
 
     private Task EnsurePriorityAsync(string name, long value, CancellationToken cancellationToken) =>
         EnsureAsync(new(PriorityClass.Resource, null, name), () => PriorityDocument(name, value), cancellationToken);
@@ -169,42 +174,11 @@ internal sealed partial class Bootstrap(
         var colon = address.LastIndexOf(':');
         if (colon < 0 || !int.TryParse(address.AsSpan(colon + 1), out var port)) return;
         var host = address[..colon].Trim('[', ']');
-        var key = new ResourceKey(Endpoints.Resource, "default", "kubernetes");
-        await EnsureAsync(key, () => EndpointsDocument(host, port), cancellationToken);
+        _endpoints = new(pipeline, pipeline.Context.Store, host, port, Request);
+        await _endpoints.PublishAsync(cancellationToken);
         await EnsureAsync(
             new(Service.Resource, "default", "kubernetes"), () => ServiceDocument(port), cancellationToken);
-        await pipeline.ChangeAsync(key, null, Request(), existing =>
-        {
-            var updated = (JsonObject)existing.DeepClone();
-            if (updated["subsets"] is not JsonArray subsets) updated["subsets"] = subsets = [];
-            if (!subsets.OfType<JsonObject>().Any(subset => Contains(subset, host, port)))
-            {
-                subsets.Add(Subset(host, port));
-            }
-
-            return updated;
-        }, cancellationToken);
     }
-
-    // One subset per server: servers on the same host differ only by port, and a subset is the product of its addresses
-    // and ports.
-    private static bool Contains(JsonObject subset, string host, int port) =>
-        (subset["addresses"] as JsonArray ?? []).OfType<JsonObject>().Any(address => address.Text("ip") == host)
-        && (subset["ports"] as JsonArray ?? []).OfType<JsonObject>().Any(candidate => candidate.Number("port") == port);
-
-    private static JsonObject Subset(string host, int port) => new()
-    {
-        ["addresses"] = new JsonArray(new JsonObject { ["ip"] = host }),
-        ["ports"] = new JsonArray(new JsonObject { ["name"] = "https", ["port"] = port, ["protocol"] = "TCP" }),
-    };
-
-    private static JsonObject EndpointsDocument(string host, int port) => new()
-    {
-        ["apiVersion"] = "v1",
-        ["kind"] = "Endpoints",
-        ["metadata"] = new JsonObject { ["name"] = "kubernetes", ["namespace"] = "default" },
-        ["subsets"] = new JsonArray(Subset(host, port)),
-    };
 
     private JsonObject ServiceDocument(int port) => new()
     {

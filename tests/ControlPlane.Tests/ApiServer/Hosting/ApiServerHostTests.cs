@@ -7,15 +7,17 @@ namespace ControlPlane.Tests.ApiServer.Hosting;
 public sealed class ApiServerHostTests
 {
     [Fact]
-    public async Task A_fresh_cluster_has_its_namespaces_priorities_and_the_address_of_every_server()
+    public async Task A_fresh_cluster_has_its_namespaces_priorities_and_the_latest_address_of_its_server()
     {
         var store = new LocalStore();
         var options = ServerFixture.Options();
         await using var first = await ApiServerHost.StartAsync(
             options with { AdvertisedAddress = "10.0.0.1:6443" }, store, CancellationToken.None);
+        await first.Ready.WaitAsync(ServerFixture.Deadline);
+        await first.StopAsync(CancellationToken.None);
         await using var second = await ApiServerHost.StartAsync(
             options with { AdvertisedAddress = "10.0.0.2:6443" }, store, CancellationToken.None);
-        await Task.WhenAll(first.Ready, second.Ready).WaitAsync(ServerFixture.Deadline);
+        await second.Ready.WaitAsync(ServerFixture.Deadline);
         using var client = new HttpClient { BaseAddress = second.Addresses[0], Timeout = ServerFixture.Deadline };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         Assert.Equal(
@@ -27,7 +29,7 @@ public sealed class ApiServerHostTests
         var (_, endpoints) = await ServerFixture.SendAsync(
             client, "GET", "/api/v1/namespaces/default/endpoints/kubernetes");
         var addresses = endpoints!["subsets"]!.AsArray().Select(subset => subset!["addresses"]![0]!["ip"]!.ToString());
-        Assert.Equal(["10.0.0.1", "10.0.0.2"], addresses.Order());
+        Assert.Equal(["10.0.0.2"], addresses);
     }
 
     [Fact]

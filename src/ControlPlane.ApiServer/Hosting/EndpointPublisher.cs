@@ -1,0 +1,128 @@
+using System.Collections.Immutable;
+using System.Net.Sockets;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Writes;
+using ControlPlane.Replica;
+
+namespace ControlPlane.ApiServer.Hosting;
+
+/// <summary>
+/// Maintains Endpoints <c>default/kubernetes</c>. Each server lists itself, and one of them marks the others by their
+/// state in the store's membership. It writes only when something changes (ADR 120).
+/// </summary>
+/// <param name="request">Returns the options of a write.</param>
+internal sealed class EndpointPublisher(
+    ApiPipeline pipeline, IReplicatedStore store, string host, int port, Func<WriteRequest> request)
+{
+    public static readonly ResourceKey Key = new(Endpoints.Resource, "default", "kubernetes");
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    // Longer than an election, so that a busy server does not change every node's rules.
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+
+    private ListedServer Self => new(host, port, store.Leadership.Self.ToString(), IsReady: true);
+
+    private TimeProvider Time => pipeline.Context.Time;
+
+    /// <summary>Lists this server at its current address. Call it once at startup.</summary>
+    public Task PublishAsync(CancellationToken cancellationToken) =>
+        SyncAsync(listed => ServerAddresses.With(listed, Self), isForced: true, cancellationToken);
+
+    /// <summary>Keeps the list current until canceled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await Task.Delay(Interval, Time, cancellationToken);
+            try
+            {
+                await SyncOnceAsync(cancellationToken);
+            }
+            catch (Exception exception) when (exception is ApiException or StoreUnavailableException)
+            {
+                // There is no quorum, which the store reports. The next round tries again.
+                continue;
+            }
+        }
+    }
+
+    public Task SyncOnceAsync(CancellationToken cancellationToken) => SyncAsync(
+        listed => listed.Exists(one => one.Member == Self.Member && one.IsReady) ? listed
+            : ServerAddresses.With(listed, Self),
+        isForced: false, cancellationToken);
+
+    /// <param name="isForced">Whether to confirm the state with a quorum even if the local copy is right.</param>
+    private async Task SyncAsync(Func<ImmutableList<ListedServer>, ImmutableList<ListedServer>> addSelf, bool isForced,
+        CancellationToken cancellationToken)
+    {
+        if (store.Latest.Find(Key.Resource, Key.Namespace, Key.Name) is not { } record)
+        {
+            await pipeline.CreateAsync(Key.Resource, Key.Namespace, () => new()
+            {
+                ["apiVersion"] = "v1",
+                ["kind"] = "Endpoints",
+                ["metadata"] = new JsonObject { ["name"] = Key.Name, ["namespace"] = Key.Namespace },
+                ["subsets"] = ServerAddresses.ToSubsets([Self]),
+            }, request(), cancellationToken);
+            return;
+        }
+
+        var stored = ServerAddresses.Read(StoredObjects.ToDocument(record));
+
+        // Probes would delay the startup.
+        var unclaimed = !isForced && IsMaintainer(stored) ? ServerAddresses.Unclaimed(stored, Members()) : [];
+        var probes = (await Task.WhenAll(unclaimed.Select(async address =>
+            (address, await RespondsAsync(address.Host, address.Port, cancellationToken))))).ToDictionary();
+        if (!isForced && Decide(stored).SequenceEqual(stored)) return;
+        await pipeline.ChangeAsync(Key, null, request(), existing =>
+        {
+            var updated = (JsonObject)existing.DeepClone();
+            updated["subsets"] = ServerAddresses.ToSubsets(Decide(ServerAddresses.Read(existing)));
+            return updated;
+        }, cancellationToken);
+
+        ImmutableList<ListedServer> Decide(ImmutableList<ListedServer> listed)
+        {
+            listed = addSelf(listed);
+            return IsMaintainer(listed)
+                ? ServerAddresses.Reconcile(listed, Members(), isComplete: store is IMemberOperations, probes) : listed;
+        }
+    }
+
+    // The leader, or if that runs an earlier release, the first live server that does not.
+    private bool IsMaintainer(ImmutableList<ListedServer> listed)
+    {
+        if (store.Leadership.Leader?.ToString() is not { } leader) return false;
+        var members = Members();
+        return Self.Member == (listed.Exists(one => one.Member == leader) ? leader
+            : listed.Find(one => members.GetValueOrDefault(one.Member))?.Member);
+    }
+
+    private Dictionary<string, bool> Members() => store.Members.ToDictionary(
+        member => member.Id.ToString(), member => !(Time.GetUtcNow() - member.UnreachableSince > SilenceMax));
+
+    private async Task<bool> RespondsAsync(string otherHost, int otherPort, CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(ProbeTimeout, Time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(otherHost, otherPort, linked.Token);
+            return true;
+        }
+        catch (Exception failure) when (failure is SocketException or ArgumentException or OperationCanceledException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return false;
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.ApiServer.Hosting;
+
+/// <summary>One address in Endpoints <c>default/kubernetes</c>.</summary>
+/// <param name="Member">The ID of the member that published it, or "" if an earlier release did.</param>
+internal sealed record ListedServer(string Host, int Port, string Member, bool IsReady)
+{
+    public (string, int) Address => (Host, Port);
+}
+
+/// <summary>Reads, writes and decides the content of Endpoints <c>default/kubernetes</c> (ADR 120). Pure.</summary>
+internal static class ServerAddresses
+{
+    private const string MemberKind = "Member";
+
+    public static ImmutableList<ListedServer> Read(JsonObject endpoints) =>
+    [
+        .. from subset in endpoints.Items("subsets")
+           from isReady in (bool[])[true, false]
+           from address in subset.Items(isReady ? "addresses" : "notReadyAddresses")
+           from port in subset.Items("ports")
+           select new ListedServer(address.Text("ip"), (int)(port.Number("port") ?? 443),
+               address.Text("targetRef", "kind") == MemberKind ? address.Text("targetRef", "name") : "", isReady),
+    ];
+
+    // One subset per server: servers on the same host differ only by port, and a subset is the product of its addresses
+    // and ports.
+    public static JsonArray ToSubsets(IEnumerable<ListedServer> servers) => new([.. servers.Select(server =>
+    {
+        var address = new JsonObject { ["ip"] = server.Host };
+        if (server.Member.Length > 0)
+        {
+            address["targetRef"] = new JsonObject { ["kind"] = MemberKind, ["name"] = server.Member };
+        }
+
+        return new JsonObject
+        {
+            [server.IsReady ? "addresses" : "notReadyAddresses"] = new JsonArray(address),
+            ["ports"] =
+                new JsonArray(new JsonObject { ["name"] = "https", ["port"] = server.Port, ["protocol"] = "TCP" }),
+        };
+    })]);
+
+    /// <summary>Lists a server once, in place of its earlier address and of an unclaimed entry for this one.</summary>
+    public static ImmutableList<ListedServer> With(ImmutableList<ListedServer> listed, ListedServer self)
+    {
+        bool IsOwn(ListedServer one) => one.Member == self.Member || one.Member == "" && one.Address == self.Address;
+        var index = listed.FindIndex(IsOwn);
+        return index < 0 ? listed.Add(self) : listed.RemoveAll(IsOwn).Insert(index, self);
+    }
+
+    /// <summary>Marks dead servers as not ready and live ones as ready, and drops those that left.</summary>
+    /// <param name="members">Whether each member is reachable, by ID.</param>
+    /// <param name="isComplete">Whether <paramref name="members"/> includes dead servers. On etcd, it does not.</param>
+    /// <param name="probes">Whether each of <see cref="Unclaimed"/> accepts connections.</param>
+    public static ImmutableList<ListedServer> Reconcile(
+        ImmutableList<ListedServer> listed, IReadOnlyDictionary<string, bool> members, bool isComplete,
+        IReadOnlyDictionary<(string, int), bool> probes)
+    {
+        var unlisted = members.Where(member => listed.TrueForAll(one => one.Member != member.Key)).ToList();
+
+        // A firewall can separate live servers' API ports, so a failed probe counts only if some server must be dead.
+        var hasDead = unlisted.Exists(member => !member.Value) || probes.Count > unlisted.Count;
+        return [.. listed.Select(one =>
+            members.TryGetValue(one.Member, out var isReachable) ? one with { IsReady = isReachable }
+            : unlisted.Count == 0 ? (isComplete || one.Member != "" ? null : one with { IsReady = false })
+            : probes.TryGetValue(one.Address, out var responds) ? one with { IsReady = responds || !hasDead }
+            : one).OfType<ListedServer>().Distinct()];
+    }
+
+    /// <summary>Returns the addresses that may belong to a member that runs an earlier release.</summary>
+    public static IEnumerable<(string Host, int Port)> Unclaimed(
+        ImmutableList<ListedServer> listed, IReadOnlyDictionary<string, bool> members) =>
+        members.Keys.All(member => listed.Exists(one => one.Member == member)) ? []
+            : listed.Where(one => !members.ContainsKey(one.Member)).Select(one => one.Address).Distinct();
+}
