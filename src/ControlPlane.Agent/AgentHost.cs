@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Agent.Images;
@@ -47,7 +46,7 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly Informer _pods;
     private readonly AgentStreams _streams;
     private readonly IUsageMeter _meter;
-    private readonly VolumeCleaner _volumes;
+    private readonly VolumeManager _volumes;
     private readonly ImageCollector? _collector;
     private readonly EvictionManager? _evictions;
     private readonly StorageLimitMonitor? _storageLimits;
@@ -55,9 +54,10 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly NetworkController? _networkController;
     private readonly PodTrimmer _trimmer = new();
     private readonly CancellationTokenSource _stopping = new();
-
-    // UIDs of pods recovered from disk that have not been checked against the API yet.
-    private readonly ConcurrentDictionary<string, bool> _unconfirmed = new();
+    private readonly RecoveredPods _recovered;
+    private readonly KnownServers _servers;
+    private readonly ApiRelay? _relay;
+    private DateTimeOffset? _registeredAt;
     private Task _watching = Task.CompletedTask;
     private bool _isDisposed;
 
@@ -94,8 +94,15 @@ public sealed class AgentHost : IAsyncDisposable
         _probes = _hostRuntime is null ? null : new(new ProcessProber(_hostRuntime.Access, options.Time), options.Time);
         var admitter = isSimulated ? null : new PodAdmitter(options.Client, _nodes[0].Name);
         _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes, admitter);
+        _recovered = new(_runner, _nodes[0].Name, sources.CachedVolume, options.Time, options.Logger);
+        _servers = new(options.Servers, isSimulated ? null : options.DataDirectory, options.OnServersKnown);
+        _relay = !isSimulated && options.Client is HttpResourceClient { Connection: var connection }
+            ? new(options.DataDirectory, () => _servers.All.Prepend(connection.CurrentServer), options.Time,
+                options.Logger)
+            : null;
         void OnNodeChanged(Node node)
         {
+            _registeredAt = node.Metadata.CreationTimestamp;
             network?.OnNodeChanged(node);
             admitter?.OnNodeChanged(node);
         }
@@ -122,8 +129,8 @@ public sealed class AgentHost : IAsyncDisposable
                 if (change.New is { } pod) _journal.SyncFailed(pod, error);
             },
         };
-        _volumes = new(options.Client, _nodeNames, isSimulated ? null : new(options.DataDirectory), options.Time,
-            options.Random, options.Logger);
+        _volumes = new(options.Client, _nodeNames, isSimulated ? null : new(options.DataDirectory), _journal,
+            options.Time, options.Random, options.Logger);
         _networkController = network is null ? null
             : new(options.Client, network, options.Time, options.Random, options.Logger);
         _meter = _hostRuntime is not null
@@ -159,15 +166,13 @@ public sealed class AgentHost : IAsyncDisposable
     public Task StartAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        foreach (var pod in _runtime.PersistedPods())
-        {
-            _unconfirmed[pod.Metadata.Uid] = true;
-            _runner.Observe(pod);
-        }
-
+        _servers.Load();
+        _relay?.Resume();
+        _recovered.Recover(_runtime.PersistedPods());
         _pods.OnChange(OnPodChanged);
         _nodeStatus.Start();
-        _watching = Task.WhenAll(ServeAsync(), _collector?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
+        _watching = Task.WhenAll(_recovered.RunAsync(_options.ConfirmationTimeout, _stopping.Token), ServeAsync(),
+            _collector?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
             _evictions?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
             _storageLimits?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
             _refresher?.RunAsync(_stopping.Token) ?? Task.CompletedTask);
@@ -216,6 +221,7 @@ public sealed class AgentHost : IAsyncDisposable
         await _status.DisposeAsync();
         if (_journal is PodEventRecorder journal) await journal.DisposeAsync();
         if (_hostRuntime is not null) await _hostRuntime.DisposeAsync();
+        if (_relay is not null) await _relay.DisposeAsync();
         _deadlines.Dispose();
         _stopping.Dispose();
     }
@@ -246,14 +252,7 @@ public sealed class AgentHost : IAsyncDisposable
         try
         {
             await _pods.WhenSynced(_stopping.Token);
-
-            // The informer has synced. A recovered pod that is not in the cache was deleted or bound to another node
-            // while the agent was down.
-            var known = _pods.Cache.All().Select(pod => pod.Uid).ToHashSet();
-            foreach (var uid in _unconfirmed.Keys)
-            {
-                if (!known.Contains(uid)) _runner.ObserveGone(uid);
-            }
+            _recovered.Confirm(_pods.Cache.All().Select(pod => pod.Uid).ToHashSet());
         }
         catch (OperationCanceledException)
         {
@@ -290,15 +289,27 @@ public sealed class AgentHost : IAsyncDisposable
 
     private HostInfo GetHostInfo(NodeIdentity node)
     {
-        var server = _streams.AnyServer;
+        var server = _options.Client is HttpResourceClient http
+            ? http.Connection.CurrentServer : _servers.All.FirstOrDefault();
         var allocatable = node.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
-        return new(node.Name, node.Address, server?.Host, server?.Port, allocatable);
+
+        // The margins allow for clock skew between servers, and between them and this host.
+        var installedAt = new DateTimeOffset(File.GetLastWriteTimeUtc(AgentIdFile(_options.DataDirectory)));
+        return new(node.Name, node.Address, server?.Host, server?.Port, allocatable)
+        {
+            OpenApiRelay = _relay is not null && server?.Scheme == Uri.UriSchemeHttps ? _relay.Open : null,
+            HasApiEndpoints = _servers.All.Any(
+                known => known is { HostNameType: UriHostNameType.IPv4, Host: not "0.0.0.0" }),
+            InstalledAt = new[] { installedAt.AddMinutes(-5), _registeredAt?.AddSeconds(-5) }.Max(),
+        };
     }
+
+    private static string AgentIdFile(string directory) => Path.Combine(directory, "agent-id");
 
     // Generated once per data directory, so that the agent keeps its identity across restarts.
     private static string AgentId(string directory)
     {
-        var path = Path.Combine(directory, "agent-id");
+        var path = AgentIdFile(directory);
         if (File.Exists(path) && File.ReadAllText(path).Trim() is { Length: > 0 } known) return known;
         var generated = Guid.NewGuid().ToString();
         File.WriteAllText(path, generated);
@@ -338,8 +349,7 @@ public sealed class AgentHost : IAsyncDisposable
     private StreamSettings CreateStreamSettings(AgentOptions options) => new()
     {
         Client = options.Client,
-        Servers = options.Servers,
-        OnServersKnown = options.OnServersKnown,
+        Servers = _servers,
         WhenRegistered = _nodeStatus.WhenRegistered,
         OnHeartbeatAck = (Action<BeatAnswer>)_nodeStatus.OnHeartbeatAck + options.PollInterval.OnHeartbeatAck,
         DiscoveryInterval = options.PollInterval,

@@ -110,6 +110,11 @@ public sealed record AgentOptions
     /// </summary>
     public TimeSpan NodeGracePeriod { get; init; } = TimeSpan.FromSeconds(40);
 
+    /// <summary>
+    /// The time after the agent's start from which pods that may run twice start without a server's confirmation.
+    /// </summary>
+    public TimeSpan ConfirmationTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>The interval at which an unchanged node status is reported again.</summary>
     public TimeSpan NodeStatusInterval { get; init; } = TimeSpan.FromMinutes(5);
 

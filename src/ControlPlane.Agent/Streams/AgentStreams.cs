@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Collections.Immutable;
 using System.Net.WebSockets;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Errors;
@@ -25,7 +24,6 @@ internal sealed class AgentStreams : IAsyncDisposable
     private readonly ConcurrentDictionary<Uri, TimeSpan> _gracePeriods = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Dictionary<Uri, AgentStreamConnection> _connections = [];
-    private volatile ImmutableList<Uri> _servers;
     private Task _discovery = Task.CompletedTask;
 
     /// <param name="onGracePeriod">Called with the shortest node grace period that any server announced.</param>
@@ -38,11 +36,7 @@ internal sealed class AgentStreams : IAsyncDisposable
         _settings = settings;
         _nodes = nodes;
         _logs = logs;
-        _servers = [.. settings.Servers];
     }
-
-    /// <summary>The address of one API server, or null if none is known.</summary>
-    public Uri? AnyServer => _servers.FirstOrDefault();
 
     public void Start() => _discovery = DiscoveryLoopAsync(_stopping.Token);
 
@@ -61,8 +55,7 @@ internal sealed class AgentStreams : IAsyncDisposable
             while (true)
             {
                 await ConnectAsync();
-                _servers = await DiscoverAsync(cancellationToken);
-                _settings.OnServersKnown([.. _servers]);
+                if (await DiscoverAsync(cancellationToken) is { } listed) _settings.Servers.Set(listed);
                 await ConnectAsync();
                 await Task.Delay(_settings.DiscoveryInterval.Current, _settings.Time, cancellationToken);
             }
@@ -75,7 +68,8 @@ internal sealed class AgentStreams : IAsyncDisposable
 
     private async Task ConnectAsync()
     {
-        foreach (var server in _servers)
+        var servers = _settings.Servers.All;
+        foreach (var server in servers)
         {
             if (!_connections.ContainsKey(server))
             {
@@ -84,7 +78,7 @@ internal sealed class AgentStreams : IAsyncDisposable
             }
         }
 
-        foreach (var gone in _connections.Keys.Where(server => !_servers.Contains(server)).ToList())
+        foreach (var gone in _connections.Keys.Where(server => !servers.Contains(server)).ToList())
         {
             if (!_connections.Remove(gone, out var connection)) continue;
             await connection.DisposeAsync();
@@ -100,24 +94,29 @@ internal sealed class AgentStreams : IAsyncDisposable
         _onGracePeriod(_gracePeriods.Values.Min());
     }
 
-    private async Task<ImmutableList<Uri>> DiscoverAsync(CancellationToken cancellationToken)
+    /// <returns>Null if the API is unavailable.</returns>
+    private async Task<List<Uri>?> DiscoverAsync(CancellationToken cancellationToken)
     {
         try
         {
             var found = await _settings.Client.GetAsync(
                 new ResourceKey(Endpoints.Resource, "default", "kubernetes"), cancellationToken);
-            var servers = found.As<Endpoints>().Subsets
-                .SelectMany(subset => subset.Addresses.SelectMany(address => subset.Ports.Select(
-                    port => new UriBuilder(port.Name == "http" ? "http" : "https", address.Ip, port.Port).Uri)))
-                .ToImmutableList();
-            return servers.IsEmpty ? [.. _settings.Servers] : servers;
+
+            // A server that is not ready keeps its stream, so that it can serve logs as soon as it is back.
+            return
+            [
+                .. (from subset in found.As<Endpoints>().Subsets
+                    from address in subset.Addresses.Concat(subset.NotReadyAddresses)
+                    from port in subset.Ports
+                    orderby subset.Addresses.IsEmpty
+                    select new UriBuilder(port.Name == "http" ? "http" : "https", address.Ip, port.Port).Uri)
+                    .Distinct(),
+            ];
         }
         catch (Exception exception)
             when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
-            // The Endpoints object does not exist yet, or the API is unavailable. Use the known servers.
-            if (exception is ApiException { IsNotFound: true }) return [.. _settings.Servers];
-            return _servers;
+            return exception is ApiException { IsNotFound: true } ? [] : null;
         }
     }
 

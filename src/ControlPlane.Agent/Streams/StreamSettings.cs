@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Net.WebSockets;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Clients;
@@ -13,11 +12,8 @@ internal sealed record StreamSettings
     /// <summary>The client for reading Endpoints <c>default/kubernetes</c>.</summary>
     public required IResourceClient Client { get; init; }
 
-    /// <summary>The servers to connect to while the Endpoints object lists none. May be empty.</summary>
-    public required ImmutableArray<Uri> Servers { get; init; }
-
-    /// <summary>Called with the current servers after each read of the Endpoints object.</summary>
-    public required Action<ImmutableArray<Uri>> OnServersKnown { get; init; }
+    /// <summary>The servers to connect to. Updated after each read of the Endpoints object.</summary>
+    public required KnownServers Servers { get; init; }
 
     /// <summary>Opens a WebSocket with the agent's credentials. If null, connects without credentials.</summary>
     public required Func<Uri, CancellationToken, Task<WebSocket>>? ConnectAsync { get; init; }

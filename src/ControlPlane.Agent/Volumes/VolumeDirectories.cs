@@ -10,11 +10,28 @@ namespace ControlPlane.Agent.Volumes;
 /// <param name="data">The agent's data directory.</param>
 internal sealed class VolumeDirectories(string data)
 {
-    /// <summary>Returns the directory of a volume on this node, creating it if necessary.</summary>
-    public string Ensure(PersistentVolume volume)
+    public string Root { get; } = Path.Combine(Path.GetFullPath(data), "volumes");
+
+    /// <summary>Returns the names of all directories, which are the handles of their volumes.</summary>
+    public IEnumerable<string> Names() => !Directory.Exists(Root) ? []
+        : new DirectoryInfo(Root).EnumerateDirectories().Select(one => one.Name).Where(name => name != "lost+found");
+
+    public bool Exists(PersistentVolume volume) => Directory.Exists(PathOf(volume));
+
+    /// <summary>Returns the directory of a volume on this node, creating it at its first use.</summary>
+    /// <param name="wasUsed">Whether there is evidence of an earlier use besides the volume's status.</param>
+    /// <exception cref="VolumeMountException">The directory is lost.</exception>
+    public string Ensure(PersistentVolume volume, bool wasUsed)
     {
         var path = PathOf(volume);
         if (Directory.Exists(path)) return path;
+        if (wasUsed || volume.Status.Reason == PersistentVolume.DirectoryCreated)
+        {
+            throw new VolumeMountException(volume.Metadata.Name, $"its directory {path} is lost; copy it back to the "
+                + $"node, or delete persistentvolumeclaim \"{volume.Spec.ClaimRef?.Name}\" and the pod to start with "
+                + "an empty volume");
+        }
+
         Directory.CreateDirectory(path);
         // World-writable like an emptyDir, since containers may run as any user.
         File.SetUnixFileMode(path, (UnixFileMode)0x1ff);
@@ -35,6 +52,6 @@ internal sealed class VolumeDirectories(string data)
         // The server has validated the name, so it cannot escape the directory.
         var name = volume.Spec.Csi!.VolumeHandle;
         Invariant.That(name.Length > 0 && name[0] != '.' && !name.Contains('/'));
-        return Path.Combine(Path.GetFullPath(data), "volumes", name);
+        return Path.Combine(Root, name);
     }
 }

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.ApiServer.Admission;
@@ -10,6 +11,7 @@ internal static class FastRecovery
     private const int MarginSeconds = 5;
 
     /// <summary>Returns a new pod's default toleration of an unreachable node.</summary>
+    /// <param name="pod">The pod after <see cref="SingletonAdmission.Mark"/>.</param>
     public static int TolerationSeconds(JsonObject pod, NodeLossTimes times)
     {
         if (!times.AllowsFastRecovery || !IsStateless(pod)) return times.UnreachableTolerationSeconds;
@@ -20,10 +22,9 @@ internal static class FastRecovery
         return (int)Math.Min(heartbeatSeconds + MarginSeconds, times.UnreachableTolerationSeconds);
     }
 
-    // The old pod may still be running, which is harmless only for interchangeable replicas.
+    // The old pod may still be running, and its data stays on its node.
     private static bool IsStateless(JsonObject pod) =>
-        pod.Items("metadata", "ownerReferences").Any(
-            owner => owner.Flag("controller") == true && owner.Text("kind") is "ReplicaSet" or "ReplicationController")
+        !Singletons.MustNotRunTwice(pod)
         && pod.Items("spec", "volumes").All(volume => volume.All(source => source.Key
             is "name" or "emptyDir" or "configMap" or "secret" or "downwardAPI" or "projected" or "image"));
 }

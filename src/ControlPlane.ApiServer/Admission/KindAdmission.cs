@@ -23,8 +23,12 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
     // No kind has rules about other objects for a status update.
     public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
 
-    public override void Mutate(AdmissionRequest request) => KindTable.RulesOf(request.Resource)
-        .Admit(request.Object!, request.OldObject is null, SurroundingsOf(request, context.NodeLoss));
+    public override void Mutate(AdmissionRequest request)
+    {
+        var isNew = request.OldObject is null;
+        if (isNew && request.Resource is { Plural: "pods", Group: "" }) SingletonAdmission.Mark(request, context);
+        KindTable.RulesOf(request.Resource).Admit(request.Object!, isNew, SurroundingsOf(request, context.NodeLoss));
+    }
 
     public override void Validate(AdmissionRequest request)
     {

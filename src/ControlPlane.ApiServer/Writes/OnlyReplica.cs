@@ -20,9 +20,10 @@ internal sealed class OnlyReplica(PipelineContext context, StoreView view)
     {
         // A claim would pin the replacement to the node being drained.
         if (!pod.IsReady || pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim is not null)) return false;
-        if (Owner<ReplicationController>(pod) is { } controller) return (controller.Spec.Replicas ?? 1) == 1;
-        return Owner<ReplicaSet>(pod) is { Replicas: 1 } set && (Owner<Deployment>(set) is not { } deployment
-            || AllowsSurge(deployment.Spec.Strategy));
+        var set = Owner<ReplicaSet>(pod);
+        var hasOneReplica = Owner<ReplicationController>(pod) is { } controller
+            ? (controller.Spec.Replicas ?? 1) == 1 : set is { Replicas: 1 };
+        return hasOneReplica && !Singletons.MustNotRunTwice(pod, set is null ? null : Owner<Deployment>(set));
     }
 
     /// <summary>Returns whether the pod has a replacement that is unschedulable.</summary>
@@ -31,10 +32,6 @@ internal sealed class OnlyReplica(PipelineContext context, StoreView view)
             other.Object.Metadata.ControllerRef?.Uid == owner.Uid && other.Object.IsAlive
             && string.IsNullOrEmpty(other.Object.Status.NominatedNodeName)
             && other.Object.Status.Conditions.Find("PodScheduled") is { IsTrue: false, Reason: "Unschedulable" });
-
-    // A Recreate strategy or maxSurge 0 means that the workload must never run twice.
-    private static bool AllowsSurge(DeploymentStrategy strategy) =>
-        !strategy.IsRecreate && strategy.RollingUpdate?.MaxSurge?.CountOf(1, roundsUp: true) != 0;
 
     private T? Owner<T>(IResource owned) where T : class, IResource<T>
     {

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
@@ -24,7 +25,20 @@ public sealed class DeploymentReconciler : IReconciler<Deployment>
         var sets = ControllerRefs.Claim<Deployment, ReplicaSet>(
             plan, world, resource, resource.Spec.Selector, !resource.Metadata.IsBeingDeleted, _ => true);
         new DeploymentSync(plan, resource, sets, world).Decide();
+        if (Singletons.IsExclusive(resource.Spec.Strategy)) MarkSingletons(plan, sets, world);
         return plan;
+    }
+
+    // Admission marks new pods. These are older than the strategy, or were admitted by an earlier release.
+    private static void MarkSingletons(Plan plan, IEnumerable<ReplicaSet> sets, World world)
+    {
+        foreach (var pod in sets.SelectMany(world.OwnedBy<Pod>))
+        {
+            if (!pod.IsAlive || Singletons.MustNotRunTwice(pod)) continue;
+            var annotations = new JsonObject { [Singletons.Annotation] = "true" };
+            plan.Patch(pod, new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } },
+                unconditional: true);
+        }
     }
 
     private static IEnumerable<ObjectName> Adopters(ReplicaSet set, World world)

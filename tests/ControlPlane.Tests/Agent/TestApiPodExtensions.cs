@@ -12,7 +12,7 @@ internal static class TestApiPodExtensions
 {
     /// <summary>Creates a pod and binds it.</summary>
     public static Pod AddPod(this TestApi api, string name, JsonObject spec, string node = "n1",
-        JsonObject? annotations = null, JsonObject? labels = null)
+        JsonObject? annotations = null, JsonObject? labels = null, string? ownerKind = null)
     {
         var pod = api.Create(Pod.Resource, new()
         {
@@ -22,6 +22,14 @@ internal static class TestApiPodExtensions
                 ["namespace"] = "default",
                 ["annotations"] = annotations,
                 ["labels"] = labels,
+                ["ownerReferences"] = ownerKind is null ? null : new JsonArray(new JsonObject
+                {
+                    ["apiVersion"] = "apps/v1",
+                    ["kind"] = ownerKind,
+                    ["name"] = "owner",
+                    ["uid"] = "owner",
+                    ["controller"] = true,
+                }),
             },
             ["spec"] = spec,
         }).As<Pod>();

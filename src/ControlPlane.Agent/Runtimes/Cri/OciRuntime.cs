@@ -82,7 +82,7 @@ internal sealed class OciRuntime : IHostRuntime
             var sandbox = await _sandboxes.EnsureAsync(pod, _network.PodCidr, cancellationToken);
             var network = _sandboxes.NetworkOf(pod) is not { } made ? null : _network.Connect(
                 pod, container, made, PodNetworks.LinkTo(made.Address), isFirst: container == 0 && attempt == 0);
-            var node = network is null ? _node() : _network.AsSeenFrom(network, _node());
+            var node = await ApiAddress.ResolveAsync(_node(), _network, network, _time, cancellationToken);
             var (variables, volumes) = await _dependencies.ResolveAsync(
                 pod, specification, node, image, cancellationToken);
             var target = await RemoveOldRunsAsync(sandbox, specification, cancellationToken);

@@ -3,6 +3,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
@@ -50,7 +51,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
                 _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources,
                     (await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken)).Files),
                 _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
-                    await ClaimDirectoryAsync(pod, claim, node.Name, cancellationToken),
+                    await ClaimDirectoryAsync(pod, container, claim, node, cancellationToken),
                 _ => throw new CannotRunException($"volume {volume.Name} has an unsupported type; supported types: "
                     + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
                     + "and ephemeral"),
@@ -79,7 +80,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
     }
 
     private async Task<string> ClaimDirectoryAsync(
-        Pod pod, string claim, string node, CancellationToken cancellationToken)
+        Pod pod, Container container, string claim, HostInfo node, CancellationToken cancellationToken)
     {
         if (await reader.VolumeAsync(pod, claim, cancellationToken) is not { } volume)
         {
@@ -88,9 +89,15 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
 
         if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
         if (volume.Spec.Local is { } local) return HostPaths.Prepare(claim, new(local.Path, "Directory"));
-        if (volume.LocalNode == node)
+        if (volume.LocalNode == node.Name)
         {
-            var directory = _volumes.Ensure(volume);
+            // The status of a cached volume, or of one that only an earlier release has mounted, records no use.
+            var predatesNode = volume.Metadata.CreationTimestamp < node.InstalledAt
+                && volume.Metadata.Finalizers?.Contains(PersistentVolume.DirectoryFinalizer) == true;
+            var hasRun = new PodDirectory(data, pod.Metadata.Uid).HasRun(container.Name)
+                || pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses).Any(status =>
+                    status.Name == container.Name && status.State.Running is not null);
+            var directory = _volumes.Ensure(volume, wasUsed: predatesNode || hasRun);
             if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return directory;
             if (security.FsGroupChangePolicy == "Always") VolumeOwnership.ApplyAlways(directory, group);
             else VolumeOwnership.ApplyOnRootMismatch(directory, group);
@@ -98,7 +105,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
         }
 
         throw new CannotRunException(volume.LocalNode is { } other
-            ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node}: remove spec.nodeName"
+            ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node.Name}: remove spec.nodeName"
             : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" has an unsupported type; "
                 + "supported are storage class local, and hostPath and local volumes");
     }

@@ -21,6 +21,9 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     /// </summary>
     public const string DirectoryFinalizer = "controlplane.dev/folder";
 
+    /// <summary>The status reason of a volume whose directory has existed, so that its absence is a loss.</summary>
+    public const string DirectoryCreated = "DirectoryCreated";
+
     /// <summary>The status reason of a volume whose directory the agent has removed.</summary>
     public const string DirectoryRemoved = "FolderRemoved";
 

@@ -1,0 +1,179 @@
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods.Environments;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Streams;
+
+/// <summary>
+/// Gives pods on the host's network one address for the API: a loopback port whose TLS connections are passed through
+/// to a server that responds. Every server's certificate names 127.0.0.1 (ADR 120). Thread-safe.
+/// </summary>
+internal sealed class ApiRelay : IAsyncDisposable
+{
+    // Each client costs two descriptors. Further clients are rejected.
+    private const int ClientsMax = 4096;
+
+    private const int RecordHeaderBytes = 5;
+
+    // The time after which the next server is tried too.
+    private static readonly TimeSpan Stagger = TimeSpan.FromSeconds(1);
+
+    // Long, because a restarted server has a queue of handshakes.
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(30);
+
+    // The time for which a server that did not respond is tried last.
+    private static readonly TimeSpan Penalty = TimeSpan.FromSeconds(10);
+
+    private readonly string _portFile;
+    private readonly Func<IEnumerable<Uri>> _servers;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly ConcurrentDictionary<Uri, long> _failedAt = new();
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly ConnectionLimiter _limiter;
+    private readonly Lock _opening = new();
+    private Socket? _listener;
+    private Task _serving = Task.CompletedTask;
+
+    /// <param name="data">The agent's data directory, where the port is saved for the next agent.</param>
+    /// <param name="servers">Returns the servers in order of preference.</param>
+    public ApiRelay(string data, Func<IEnumerable<Uri>> servers, TimeProvider time, ILogger logger)
+    {
+        (_portFile, _servers, _time, _logger) = (Path.Combine(data, "api-port"), servers, time, logger);
+        _limiter = new(ClientsMax, time, _stopping.Token);
+    }
+
+    /// <summary>Listens if an earlier agent did, whose pods may still be running.</summary>
+    public void Resume()
+    {
+        if (File.Exists(_portFile)) Open();
+    }
+
+    /// <summary>Returns the relay's address, and starts listening if necessary.</summary>
+    public IPEndPoint Open()
+    {
+        lock (_opening)
+        {
+            if (_listener is null)
+            {
+                var listener = _listener = Listen();
+                _serving = Task.Run(() => _limiter.AcceptLoopAsync(async () =>
+                {
+                    var client = await listener.AcceptAsync(_stopping.Token);
+                    if (!_limiter.TryServe(() => RelayAsync(client))) client.Dispose();
+                }));
+            }
+
+            return (IPEndPoint)_listener.LocalEndPoint!;
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _serving;
+        _listener?.Dispose();
+        await _limiter.CloseAsync();
+        _stopping.Dispose();
+    }
+
+    private Socket Listen()
+    {
+        var saved = File.Exists(_portFile) && ushort.TryParse(File.ReadAllText(_portFile), out var port) ? port : 0;
+        var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            // .NET sets SO_REUSEADDR, so the previous agent's closing connections are no obstacle.
+            listener.Bind(new IPEndPoint(IPAddress.Loopback, saved));
+        }
+        catch (SocketException) when (saved != 0)
+        {
+            _logger.LogWarning("another process has port {Port}, at which running pods on the host's network reach "
+                + "the API; delete those pods to give them the new port", saved);
+            listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        }
+
+        listener.Listen();
+        var bound = ((IPEndPoint)listener.LocalEndPoint!).Port;
+        if (bound != saved) CacheFile.Write(_portFile, bound);
+        return listener;
+    }
+
+    private async Task RelayAsync(Socket accepted)
+    {
+        using var client = accepted;
+        using var server = await HandshakeAsync(client);
+        if (server is null) return;
+        client.NoDelay = true;
+        await SocketPipe.RunAsync(client, server, _stopping.Token);
+    }
+
+    /// <summary>
+    /// Sends the client's ClientHello to one server after another, and returns the first that responds, or null. A
+    /// connect alone proves nothing: the kernel of a frozen server still accepts connections.
+    /// </summary>
+    private async Task<Socket?> HandshakeAsync(Socket client)
+    {
+        using var timeout = new CancellationTokenSource(HandshakeTimeout, _time);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token, timeout.Token);
+        var hello = await ReadRecordAsync(client, done.Token);
+        var untried = new Queue<Uri>(_servers().Distinct().OrderBy(
+            server => _failedAt.TryGetValue(server, out var at) && _time.GetElapsedTime(at) < Penalty));
+        var attempts = new List<Task<Socket?>>();
+        Socket? winner = null;
+        while (winner is null && (untried.Count > 0 || attempts.Count > 0))
+        {
+            if (untried.TryDequeue(out var server)) attempts.Add(TryServerAsync(server, hello, done.Token));
+            var first = Task.WhenAny(attempts);
+            await ((Task)first).WaitAsync(untried.Count > 0 ? Stagger : Timeout.InfiniteTimeSpan, _time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (first.IsCompleted && attempts.Remove(await first)) winner = await await first;
+        }
+
+        await done.CancelAsync();
+        foreach (var loser in await Task.WhenAll(attempts)) loser?.Dispose();
+        return winner;
+    }
+
+    private async Task<Socket?> TryServerAsync(Uri server, byte[] hello, CancellationToken cancellationToken)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+
+        // Ends the idle watches of a server that has lost power. The client's own keepalive reaches only this relay.
+        socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
+        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 10);
+        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 5);
+        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, 3);
+
+        // TCP_USER_TIMEOUT does the same while data is unacknowledged.
+        const int tcpLevel = 6, userTimeout = 18;
+        socket.SetRawSocketOption(tcpLevel, userTimeout, BitConverter.GetBytes(25_000));
+        var (started, hasResponded) = (_time.GetTimestamp(), false);
+        await ConnectionLimiter.TryAsync(async () =>
+        {
+            await socket.ConnectAsync(server.IdnHost, server.Port, cancellationToken);
+            await socket.SendAsync(hello, cancellationToken);
+            hasResponded = await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, cancellationToken) > 0;
+        });
+        if (hasResponded) return socket;
+        if (_time.GetElapsedTime(started) >= Stagger / 2) _failedAt[server] = _time.GetTimestamp();
+        socket.Dispose();
+        return null;
+    }
+
+    private static async Task<byte[]> ReadRecordAsync(Socket client, CancellationToken cancellationToken)
+    {
+        await using var stream = new NetworkStream(client);
+        var record = new byte[RecordHeaderBytes];
+        await stream.ReadExactlyAsync(record, cancellationToken);
+        const byte handshake = 22;
+        if (record[0] != handshake) throw new IOException("the client does not use TLS");
+        Array.Resize(ref record, RecordHeaderBytes + BinaryPrimitives.ReadUInt16BigEndian(record.AsSpan(3)));
+        await stream.ReadExactlyAsync(record.AsMemory(RecordHeaderBytes), cancellationToken);
+        return record;
+    }
+}

@@ -1,0 +1,166 @@
+using System.Text;
+using System.Threading.Channels;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Volumes;
+
+/// <summary>
+/// Compares the volumes on this agent's nodes with their directories. Records in a volume's status that its directory
+/// was created. Deletes the directory of a deleted volume and records that too, which lets the control plane finish the
+/// deletion. Reports directories that have no volume.
+/// </summary>
+internal sealed class VolumeManager
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
+
+    // The interval of checks for a directory that a pod is about to create.
+    private static readonly TimeSpan CreationPollInterval = TimeSpan.FromSeconds(1);
+
+    // Events expire after an hour.
+    private static readonly TimeSpan OrphanReportInterval = TimeSpan.FromMinutes(30);
+
+    private readonly IResourceClient _client;
+    private readonly IReadOnlySet<string> _nodes;
+    private readonly VolumeDirectories? _directories;
+    private readonly IPodEventRecorder _journal;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly ListQuery _query;
+    private readonly Informer _volumes;
+    private Dictionary<string, long> _orphansReportedAt = [];
+
+    // One pending signal suffices, since each pass reads the whole cache.
+    private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+
+    /// <param name="directories">Null if the nodes are simulated.</param>
+    public VolumeManager(
+        IResourceClient client, IReadOnlySet<string> nodes, VolumeDirectories? directories, IPodEventRecorder journal,
+        TimeProvider time, Random random, ILogger logger)
+    {
+        _journal = journal;
+        _time = time;
+        _logger = logger;
+        _client = client;
+        _nodes = nodes;
+        _directories = directories;
+        _query = new(FieldSelector: PersistentVolume.NodeField + (nodes.Count == 1 ? $"={nodes.First()}" : "!="));
+        _volumes = new(_client, PersistentVolume.Resource, _query, indexes: [], time: time, chance: random);
+        _volumes.OnChange(_ => _changes.Writer.TryWrite(true));
+    }
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var watching = _volumes.RunAsync(cancellationToken);
+        try
+        {
+            await _volumes.WhenSynced(cancellationToken);
+            while (true)
+            {
+                var delay = await SyncAsync(cancellationToken);
+                await using var timer = delay is null ? null : _time.CreateTimer(
+                    _ => _changes.Writer.TryWrite(true), null, delay.Value, Timeout.InfiniteTimeSpan);
+                await _changes.Reader.ReadAsync(cancellationToken);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down. Pending deletions are handled after the restart.
+        }
+
+        await watching;
+    }
+
+    /// <returns>The time until the next pass if no volume changes, or null for none.</returns>
+    private async Task<TimeSpan?> SyncAsync(CancellationToken cancellationToken)
+    {
+        var (hasFailed, awaitsCreation) = (false, false);
+        var handles = new HashSet<string?>();
+        foreach (var item in _volumes.Cache.All())
+        {
+            await TryAsync($"volume {item.Name}", async () =>
+            {
+                var volume = item.As<PersistentVolume>();
+                handles.Add(volume.Spec.Csi?.VolumeHandle);
+                if (IsToBeRemoved(volume))
+                {
+                    _directories?.Remove(volume);
+                    await SetReasonAsync(item, PersistentVolume.DirectoryRemoved, cancellationToken);
+                }
+                else if (_directories is not null && volume is { LocalNode: not null, Status.Reason: null or "" })
+                {
+                    if (!_directories.Exists(volume)) awaitsCreation = true;
+                    else await SetReasonAsync(item, PersistentVolume.DirectoryCreated, cancellationToken);
+                }
+            });
+        }
+
+        if (_directories is not null)
+        {
+            await TryAsync(_directories.Root, () => ReportOrphansAsync(_directories, handles, cancellationToken));
+        }
+
+        return hasFailed ? RetryInterval : awaitsCreation ? CreationPollInterval
+            : _directories is null ? null : OrphanReportInterval;
+
+        async Task TryAsync(string subject, Func<Task> work)
+        {
+            try
+            {
+                await work();
+            }
+            catch (ApiException rejection) when (rejection.IsNotFound)
+            {
+                // The volume is already deleted.
+                return;
+            }
+            catch (Exception exception)
+                when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+            {
+                hasFailed = true;
+                _logger.LogWarning("{Subject}: {Reason}; retrying in {Seconds} s",
+                    subject, exception.Message, RetryInterval.TotalSeconds);
+            }
+        }
+    }
+
+    private Task SetReasonAsync(ResourceObject volume, string reason, CancellationToken cancellationToken) =>
+        _client.PatchAsync(volume.Key, "status", PatchKind.Merge,
+            Encoding.UTF8.GetBytes($$$"""{"status":{"reason":"{{{reason}}}"}}"""), WriteQuery.Default,
+            cancellationToken);
+
+    // Never deletes them: a restored cluster has forgotten the volumes that are newer than its backup.
+    private async Task ReportOrphansAsync(
+        VolumeDirectories directories, HashSet<string?> handles, CancellationToken cancellationToken)
+    {
+        _orphansReportedAt =
+            _orphansReportedAt.Where(pair => _time.GetElapsedTime(pair.Value) < OrphanReportInterval).ToDictionary();
+        var orphans = directories.Names()
+            .Where(name => !handles.Contains(name) && !_orphansReportedAt.ContainsKey(name)).ToList();
+        if (orphans.Count == 0) return;
+
+        // A pod can create a directory before the watch delivers its volume.
+        var current = await _client.ListAsync(PersistentVolume.Resource, _query, cancellationToken);
+        orphans = [.. orphans.Except(
+            current.Items.Select(item => item.As<PersistentVolume>().Spec.Csi?.VolumeHandle ?? "")).Order()];
+        if (orphans.Count == 0) return;
+        foreach (var name in orphans) _orphansReportedAt[name] = _time.GetTimestamp();
+        var message = $"No PersistentVolume uses these directories in {directories.Root}; copy their data into a new "
+            + $"claim's directory, or delete them: {string.Join(", ", orphans)}";
+        _logger.LogWarning("{Message}", message);
+        _journal.RecordNodeWarning("OrphanedVolumes", message);
+    }
+
+    // Never delete the data of a bound volume, or of one whose reclaim policy is not Delete.
+    private bool IsToBeRemoved(PersistentVolume volume) =>
+        volume.Metadata.IsBeingDeleted && volume.LocalNode is { } node && _nodes.Contains(node)
+            && volume.Status.Phase != "Bound" && volume.Status.Reason != PersistentVolume.DirectoryRemoved
+            && volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
+}

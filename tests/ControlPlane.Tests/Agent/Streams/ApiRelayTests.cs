@@ -1,0 +1,63 @@
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Streams;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Harness;
+using ControlPlane.Replica;
+using ControlPlane.Security;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace ControlPlane.Tests.Agent.Streams;
+
+public sealed class ApiRelayTests : IDisposable
+{
+    private readonly Scratch _scratch = new();
+
+    public void Dispose() => _scratch.Dispose();
+
+    [Fact]
+    public async Task A_verifying_client_passes_dead_and_frozen_servers_also_after_a_restart_of_the_agent()
+    {
+        var identity = PkiDirectory.OpenOrCreate(_scratch["server"], ["10.0.0.1"], TimeProvider.System);
+        await using var live = await ApiServerHost.StartAsync(new()
+        {
+            Listen = [new(IPAddress.Loopback, 0)],
+            ServerCertificate = identity.Certificate,
+            AuthorityPem = () => identity.AuthorityPem,
+        }, new LocalStore(), CancellationToken.None);
+        using var frozen = new TcpListener(IPAddress.Loopback, 0);
+        frozen.Start();
+        var dead = new Uri($"https://127.0.0.1:{Scratch.FreePorts(1)[0]}");
+        Uri[] servers = [dead, new($"https://{frozen.LocalEndpoint}"), live.Addresses[0]];
+
+        ClientConfig? config = null;
+        for (var agent = 0; agent < 2; agent++)
+        {
+            await using var relay =
+                new ApiRelay(_scratch.DirectoryPath, () => servers, TimeProvider.System, NullLogger.Instance);
+            relay.Resume();
+            config ??= ClientConfig.ForToken($"{relay.Open()}", "", [identity.Authority]);
+            using var connection = new ApiConnection(config);
+            var body = await connection.FetchAsync(HttpMethod.Get, "/cacerts");
+            Assert.Equal(identity.AuthorityPem, System.Text.Encoding.UTF8.GetString(body));
+        }
+    }
+
+    [Fact]
+    public void Discovered_servers_outlast_a_restart_unless_the_configured_ones_change()
+    {
+        Uri one = new("https://10.0.0.1:6443"), two = new("https://10.0.0.2:6443"), other = new("https://other");
+        new KnownServers([one], _scratch.DirectoryPath, _ => { }).Set([two, one]);
+        Assert.Equal([two, one], LearnedBy(one));
+        Assert.Empty(LearnedBy(other));
+
+        List<Uri> LearnedBy(Uri configured)
+        {
+            var learned = new List<Uri>();
+            new KnownServers([configured], _scratch.DirectoryPath, servers => learned.AddRange(servers)).Load();
+            return learned;
+        }
+    }
+}
