@@ -70,6 +70,9 @@ internal sealed class Members : IAsyncDisposable
     public string? ExitOf(int member) =>
         _processes[member] is { HasExited: true } ended ? $"exit code {ended.ExitCode}: {Reason(ended.Output)}" : null;
 
+    /// <summary>Returns what a member has printed since its last start.</summary>
+    public string OutputOf(int member) => _processes[member]?.Output ?? "";
+
     public string LastLines(int member) =>
         _processes[member] is { } process ? LastLines(process.Output) : "never started";
 

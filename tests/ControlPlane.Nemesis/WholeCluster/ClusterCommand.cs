@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
@@ -11,9 +10,6 @@ namespace ControlPlane.Nemesis.WholeCluster;
 internal static class ClusterCommand
 {
     private const int ServerCount = 3, AgentCount = 2;
-
-    // Covers a Job's backoff after several lost pods.
-    private static readonly TimeSpan ConvergenceTimeout = TimeSpan.FromMinutes(3);
 
     public static async Task<int> RunAsync(string[] words)
     {
@@ -29,19 +25,31 @@ internal static class ClusterCommand
 
         // Clients bypass the proxies, so they also reach a partitioned server.
         var kubeconfig = await File.ReadAllTextAsync(Path.Combine(scratch[ControlPlaneTarget.Seed], "kubeconfig"));
-        var servers = layout.OtherPorts.Take(ServerCount).Select(port => new HttpResourceClient(
-            new(KubeConfig.FromText(kubeconfig.Replace(":6443", $":{port}"), "kubeconfig").Resolve()))).ToList();
+        var configs = layout.OtherPorts.Take(ServerCount).Select((port, server) =>
+        {
+            File.WriteAllText(ClusterTarget.KubeConfigOf(layout, server), kubeconfig.Replace(":6443", $":{port}"));
+            return KubeConfig.Load(ClusterTarget.KubeConfigOf(layout, server)).Resolve();
+        }).ToList();
+        var servers = configs.ConvertAll(config => new HttpResourceClient(new(config)));
         var evidence = Directory.CreateDirectory(scratch["evidence"]).FullName;
         var (workload, checks) = (new ClusterWorkload(servers, evidence), new ClusterChecks(servers, evidence));
-        var faults = new ClusterFaults(hosts, api, group, new(seed));
+        using var images = new ImageWorkload(configs);
+        var pods = new PodEvidence(evidence);
+        var power = new HostFaults(hosts, api, group, servers[0], workload, pods);
+        var faults = new ClusterFaults(hosts, api, group, power, new(hosts, group, images, pods), pods, new(seed));
+        using var healed = new CancellationTokenSource();
         try
         {
             await UntilAsync(() => checks.NodesAsync(AgentCount));
-            await workload.CreateAsync();
+            await power.CreateWorkloadsAsync();
+            await UntilAsync(() => Task.FromResult(
+                power.Agents.All(agent => pods.HasCalled(ClusterTarget.NameOf(layout, agent)))
+                    ? null : "the pods do not reach the API; they need curl, flock and root"));
             group.Log($"{ServerCount} servers and {AgentCount} agents are ready; {seconds} s of faults, seed {seed}");
             using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));
-            var working = workload.RunAsync(stop.Token);
+            var working = Task.WhenAll(workload.RunAsync(healed.Token), images.RunAsync(healed.Token));
             await faults.InjectAsync(stop.Token);
+            await healed.CancelAsync();
             await working;
 
             group.Log($"healed after {faults.Count} faults");
@@ -52,6 +60,10 @@ internal static class ClusterCommand
             group.Log("converged");
             group.Log(await checks.RequireWritesAsync(workload));
             group.Log(await checks.RequireOneJobPerSlotAsync());
+            group.Log(await images.RequireImagesAsync());
+            pods.RequireNoViolation();
+            group.Log("no singleton ran twice and no completed Job ran again; pods reached the API within "
+                + $"{pods.LongestPause.TotalSeconds:0.0} s of every fault that left a quorum");
             await workload.ScaleToZeroAsync();
             await UntilAsync(checks.WorkloadsAsync);
             Console.WriteLine("all checks passed");
@@ -69,26 +81,15 @@ internal static class ClusterCommand
         }
         finally
         {
+            await healed.CancelAsync();
+            foreach (var agent in power.Agents) await power.PowerOffAsync(agent);
             servers.ForEach(server => server.Connection.Dispose());
         }
 
-        async Task UntilAsync(Func<Task<string?>> findProblem)
+        Task UntilAsync(Func<Task<string?>> findProblem) => Waiting.UntilAsync(() =>
         {
-            string? problem = null;
-            for (var clock = Stopwatch.StartNew(); clock.Elapsed < ConvergenceTimeout; await Task.Delay(500))
-            {
-                faults.RequireAllRunning();
-                try
-                {
-                    if ((problem = await findProblem()) is null) return;
-                }
-                catch (TimeoutException unavailable)
-                {
-                    problem = unavailable.Message;
-                }
-            }
-
-            throw new GuaranteeViolationException($"no convergence in {ConvergenceTimeout.TotalSeconds} s: {problem}");
-        }
+            faults.RequireAllRunning();
+            return findProblem();
+        });
     }
 }

@@ -2,9 +2,12 @@ using ControlPlane.Nemesis.Network;
 
 namespace ControlPlane.Nemesis.WholeCluster;
 
-/// <summary>Kills, pauses and partitions servers and agents. Each combination occurs before any repeats.</summary>
+/// <summary>
+/// Kills, pauses and partitions servers and agents, and loses their hosts. Each fault occurs before any repeats.
+/// </summary>
 /// <param name="api">The proxies in front of the servers' API ports.</param>
-internal sealed class ClusterFaults(Members hosts, MemberNetwork api, Group group, Random random)
+internal sealed class ClusterFaults(Members hosts, MemberNetwork api, Group group, HostFaults power,
+    ServerReplacement replacement, PodEvidence pods, Random random)
 {
     private enum Kind { Kill, Pause, Partition }
 
@@ -12,31 +15,25 @@ internal sealed class ClusterFaults(Members hosts, MemberNetwork api, Group grou
 
     public int Count { get; private set; }
 
+    /// <summary>Injects faults until canceled, but at least one loss of each kind of host and one other.</summary>
     public async Task InjectAsync(CancellationToken stop)
     {
-        var all = Enum.GetValues<Kind>().SelectMany(_ => Enum.GetValues<Scope>(), ValueTuple.Create).ToArray();
-        for (; !stop.IsCancellationRequested; Count++)
+        Func<Task>[] losses = [power.RunAsync, () => replacement.RunAsync(random.Next(hosts.FirstCount))];
+        var others = Enum.GetValues<Kind>().SelectMany(_ => Enum.GetValues<Scope>(),
+            (kind, scope) => (Func<Task>)(() => InjectAsync(kind, scope, stop))).ToArray();
+        while (true)
         {
-            if (Count % all.Length == 0) random.Shuffle(all);
-            var (kind, scope) = all[Count % all.Length];
-            var victims = await VictimsOfAsync(scope);
-            var seconds = random.Next(3) == 0 ? random.Next(15, 25) : random.Next(1, 8);
-            var names = victims.Select(host => ClusterTarget.NameOf(hosts.Layout, host));
-            group.Log($"{kind} {scope} ({string.Join(' ', names)}) for {seconds} s");
-            foreach (var host in victims)
+            random.Shuffle(others);
+            foreach (var fault in others.Chunk(others.Length / 3).SelectMany(chunk => losses.Concat(chunk)))
             {
-                if (kind == Kind.Kill) await hosts.KillAsync(host);
-                else if (kind == Kind.Pause) hosts.Pause(host);
-                // An agent stays on the side of the old leader, which can no longer commit.
-                else Partition(scope == Scope.LeaderAndAgent ? victims : [host]);
+                if (stop.IsCancellationRequested && Count > losses.Length) return;
+                await fault();
+                Count++;
+                for (var host = 0; host < hosts.Count; host++) await Waiting.UntilReadyAsync(hosts, host);
+                await pods.RequireCallsAsync(NodesExcept([]));
+                pods.RequireNoViolation();
+                RequireAllRunning();
             }
-
-            await Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(seconds), stop));
-            hosts.Network.Heal();
-            api.Heal();
-            victims.ForEach(kind == Kind.Kill ? host => hosts.Start(host) : hosts.Resume);
-            await Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(random.Next(3, 12)), stop));
-            RequireAllRunning();
         }
     }
 
@@ -49,6 +46,32 @@ internal sealed class ClusterFaults(Members hosts, MemberNetwork api, Group grou
             throw new GuaranteeViolationException($"{ClusterTarget.NameOf(hosts.Layout, host)} stopped with {exit}");
         }
     }
+
+    private async Task InjectAsync(Kind kind, Scope scope, CancellationToken stop)
+    {
+        var victims = await VictimsOfAsync(scope);
+        var seconds = random.Next(3) == 0 ? random.Next(15, 25) : random.Next(1, 8);
+        var names = victims.Select(host => ClusterTarget.NameOf(hosts.Layout, host));
+        group.Log($"{kind} {scope} ({string.Join(' ', names)}) for {seconds} s");
+        foreach (var host in victims)
+        {
+            if (kind == Kind.Kill) await hosts.KillAsync(host);
+            else if (kind == Kind.Pause) hosts.Pause(host);
+            // An agent stays on the side of the old leader, which can no longer commit.
+            else Partition(scope == Scope.LeaderAndAgent ? victims : [host]);
+        }
+
+        // A fault that leaves a quorum lasts until the pods on the other nodes have reached the API.
+        await Task.WhenAll(Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(seconds), stop)),
+            scope == Scope.AllServers ? Task.CompletedTask : pods.RequireCallsAsync(NodesExcept(victims)));
+        hosts.Network.Heal();
+        api.Heal();
+        victims.ForEach(kind == Kind.Kill ? host => hosts.Start(host) : hosts.Resume);
+        await Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(random.Next(1, 8)), stop));
+    }
+
+    private IEnumerable<string> NodesExcept(List<int> victims) =>
+        power.Agents.Except(victims).Select(agent => ClusterTarget.NameOf(hosts.Layout, agent));
 
     private void Partition(List<int> side)
     {

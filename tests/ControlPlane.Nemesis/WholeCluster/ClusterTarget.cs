@@ -11,6 +11,9 @@ internal sealed class ClusterTarget : ControlPlaneTarget
     public static string NameOf(Layout layout, int host) =>
         host < layout.FirstCount ? Layout.NameOf(host) : $"agent{host - layout.FirstCount}";
 
+    /// <summary>Returns the path of an administrator's kubeconfig for one server, which bypasses its proxy.</summary>
+    public static string KubeConfigOf(Layout layout, int server) => layout.Scratch[$"kubeconfig-{server}"];
+
     public override (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
         Layout layout, int member, IReadOnlyList<int>? joins)
     {

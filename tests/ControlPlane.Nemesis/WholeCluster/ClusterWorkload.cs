@@ -48,10 +48,28 @@ internal sealed class ClusterWorkload(IReadOnlyList<IResourceClient> servers, st
     {
         var path = Path.Combine(AppContext.BaseDirectory, "WholeCluster/workloads.yaml");
         var text = (await File.ReadAllTextAsync(path)).Replace("DIRECTORY", directory);
-        foreach (var manifest in YamlDocuments.Read(text, path).Select(document => document.Root))
+        await CreateAsync($"{{kind: Namespace, metadata: {{name: {HostFaults.Namespace}}}}}");
+        await CreateAsync(text);
+    }
+
+    /// <summary>Creates the objects of a manifest, retrying until each exists.</summary>
+    public async Task CreateAsync(string yaml)
+    {
+        foreach (var manifest in YamlDocuments.Read(yaml, "workloads.yaml").Select(document => document.Root))
         {
             var kind = KindTable.Served.All.First(served => served.Kind.Kind == manifest.Text("kind"));
-            await servers[0].CreateAsync(kind, Namespace, Encode(manifest.ToJsonString()), new(), default);
+            var place = kind.IsNamespaced ? manifest.TextOrNull("metadata", "namespace") ?? Namespace : null;
+            await Waiting.UntilAsync(async () => await TryAsync(async token =>
+            {
+                try
+                {
+                    return await servers[0].CreateAsync(kind, place, Encode(manifest.ToJsonString()), new(), token);
+                }
+                catch (ApiException rejection) when (rejection.IsAlreadyExists)
+                {
+                    return await servers[0].GetAsync(new(kind, place, manifest.Text("metadata", "name")), token);
+                }
+            }) is null ? $"a {kind.Kind.Kind} cannot be created" : null);
         }
     }
 

@@ -58,3 +58,90 @@ spec:
   - {name: b, after: [a], job: *job}
   - {name: c, after: [a], job: *job}
   - {name: d, after: [b, c], job: *job}
+---
+# A singleton holds a lock while it runs, so a second copy notices the first.
+kind: StatefulSet
+metadata: {name: one, namespace: hosts}
+spec:
+  selector: {matchLabels: {app: one}}
+  template:
+    metadata: {labels: {app: one}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      volumes: [{name: evidence, hostPath: {path: DIRECTORY}}]
+      containers:
+      - name: main
+        image: none
+        volumeMounts: [{name: evidence, mountPath: /tmp/out}]
+        command:
+        - sh
+        - -c
+        - |
+          exec 9>/tmp/out/$APP.lock
+          flock -n 9 || echo "singleton $APP ran twice: again on $NODE" >>/tmp/out/violations
+          echo $NODE >/tmp/out/$APP.node
+          exec sleep 1000000
+        env:
+        - {name: APP, valueFrom: {fieldRef: {fieldPath: "metadata.labels['app']"}}}
+        - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+---
+kind: Deployment
+metadata: {name: recreate, namespace: hosts}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: recreate}}
+  template:
+    metadata: {labels: {app: recreate}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      # A Deployment replaces an evicted pod without waiting for it, so only fencing may evict this one.
+      tolerations:
+      - {key: node.kubernetes.io/unreachable, operator: Exists}
+      - {key: node.kubernetes.io/not-ready, operator: Exists}
+      volumes: [{name: evidence, hostPath: {path: DIRECTORY}}]
+      containers:
+      - name: main
+        image: none
+        volumeMounts: [{name: evidence, mountPath: /tmp/out}]
+        command:
+        - sh
+        - -c
+        - |
+          exec 9>/tmp/out/$APP.lock
+          flock -n 9 || echo "singleton $APP ran twice: again on $NODE" >>/tmp/out/violations
+          echo $NODE >/tmp/out/$APP.node
+          exec sleep 1000000
+        env:
+        - {name: APP, valueFrom: {fieldRef: {fieldPath: "metadata.labels['app']"}}}
+        - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+---
+kind: RoleBinding
+metadata: {name: caller, namespace: hosts}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
+subjects: [{kind: ServiceAccount, name: default, namespace: hosts}]
+---
+# Reads from the API as an in-cluster client does, and records each status code.
+kind: DaemonSet
+metadata: {name: caller, namespace: hosts}
+spec:
+  selector: {matchLabels: {app: caller}}
+  template:
+    metadata: {labels: {app: caller}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      volumes: [{name: evidence, hostPath: {path: DIRECTORY}}]
+      containers:
+      - name: main
+        image: none
+        volumeMounts: [{name: evidence, mountPath: /tmp/out}]
+        command:
+        - sh
+        - -c
+        - |
+          cd /var/run/secrets/kubernetes.io/serviceaccount
+          while sleep 0.5; do
+            curl -s -m 5 --noproxy '*' -o /dev/null -w '%{http_code}\n' --cacert ca.crt -H "Authorization: Bearer `cat token`" \
+              https://$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/hosts/serviceaccounts/default \
+              >>/tmp/out/calls-$NODE
+          done
+        env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
