@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
@@ -313,6 +314,8 @@ public sealed class AgentHost : IAsyncDisposable
         if (File.Exists(path) && File.ReadAllText(path).Trim() is { Length: > 0 } known) return known;
         var generated = Guid.NewGuid().ToString();
         File.WriteAllText(path, generated);
+        FileSyscalls.Sync(path);
+        FileSyscalls.Sync(directory);
         return generated;
     }
 

@@ -88,7 +88,12 @@ public static class KubeConfigWriter
         var temporary = $"{full}.{Environment.ProcessId}.new";
         var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows()) options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        using (var file = new FileStream(temporary, options)) file.Write(Encoding.UTF8.GetBytes(yaml));
+        using (var file = new FileStream(temporary, options))
+        {
+            file.Write(Encoding.UTF8.GetBytes(yaml));
+            file.Flush(flushToDisk: true);
+        }
+
         File.Move(temporary, full, overwrite: true);
     }
 

@@ -18,6 +18,13 @@ public static class DurableFile
         new DiskDirectory(directory).Sync();
     }
 
+    /// <summary>Renames a directory whose content is already durable, and syncs its new parent.</summary>
+    public static void PublishDirectory(string temporary, string target)
+    {
+        Directory.Move(temporary, target);
+        new DiskDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!).Sync();
+    }
+
     /// <summary>Replaces a file, or a symbolic link's target, atomically with mode 0600. Durable on return.</summary>
     public static void Write(string path, string text)
     {

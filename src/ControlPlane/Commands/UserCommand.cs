@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
+using ControlPlane.Replica.Offline;
 
 namespace ControlPlane.Commands;
 
@@ -141,7 +142,7 @@ internal static class UserCommand
     {
         try
         {
-            KubeConfigWriter.Write(path, kubeconfig);
+            DurableFile.Write(path, kubeconfig);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {

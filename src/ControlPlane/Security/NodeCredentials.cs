@@ -9,6 +9,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Replica;
+using ControlPlane.Replica.Offline;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Security;
@@ -230,7 +231,7 @@ internal sealed class NodeCredentials
     {
         if (path is null) return;
         using var key = (AsymmetricAlgorithm?)certificate.GetECDsaPrivateKey() ?? certificate.GetRSAPrivateKey()!;
-        KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml("controlplane", scope.UserName, config.Servers,
+        DurableFile.Write(path, KubeConfigWriter.ToYaml("controlplane", scope.UserName, config.Servers,
             config.CurrentAuthorities.ExportCertificatePems(), certificate.ExportCertificatePem(),
             key.ExportPkcs8PrivateKeyPem()));
     }

@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Pki;
-using ControlPlane.Client.Configuration;
 using ControlPlane.Replica.Offline;
 
 namespace ControlPlane.Security;
@@ -21,11 +20,11 @@ internal sealed class PkiFiles(string directory)
     {
         var temporary = directory + ".new";
         if (Directory.Exists(temporary)) Directory.Delete(temporary, true);
-        Directory.CreateDirectory(temporary, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        DurableFile.CreateDirectory(temporary);
         var (files, authority) = (new PkiFiles(temporary), CertificateAuthority.Create(now));
         files.Write("ca", new IssuedCertificate(authority.CertificatePem, authority.KeyPem));
         if (encryptionKeys is not null) DurableFile.Write(files.PathOf(EncryptionKeyFile.Name), encryptionKeys);
-        Directory.Move(temporary, directory);
+        DurableFile.PublishDirectory(temporary, directory);
     }
 
     /// <summary>Reads <c>keyring.json</c> or, before the first rotation, <c>ca.crt</c> and <c>ca.key</c>.</summary>
@@ -86,8 +85,8 @@ internal sealed class PkiFiles(string directory)
 
     public void Write(string name, IssuedCertificate issued)
     {
-        KubeConfigWriter.Write(PathOf(name + ".key"), issued.KeyPem + '\n');
-        KubeConfigWriter.Write(PathOf(name + ".crt"), issued.CertificatePem + '\n');
+        DurableFile.Write(PathOf(name + ".key"), issued.KeyPem + '\n');
+        DurableFile.Write(PathOf(name + ".crt"), issued.CertificatePem + '\n');
     }
 
     public Dictionary<string, byte[]> ReadAll() => new DirectoryInfo(directory).EnumerateFiles()
