@@ -64,6 +64,13 @@ groups:
     annotations:
       summary: "The store has a NOSPACE or CORRUPT alarm. See docs/operations/store.md."
 
+  - alert: ControlPlaneImageBlobsMissing
+    expr: controlplane_registry_missing_blobs > 0
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} lacks {{ $value }} image blobs. Run `controlplane doctor`."
+
   - alert: ControlPlaneBackupStale
     expr: time() - max(controlplane_backup_last_success_timestamp_seconds)
       > 2 * max(controlplane_backup_interval_seconds)

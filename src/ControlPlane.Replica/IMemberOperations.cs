@@ -88,6 +88,9 @@ public enum MembershipProblem
 
     /// <summary>The transferee is not a voter, is unreachable, or did not take over in time.</summary>
     BadTransferee,
+
+    /// <summary>Data outside the log, such as image blobs, would be left on too few members.</summary>
+    WouldLoseData,
 }
 
 /// <summary>The local state of one member, for operators.</summary>

@@ -105,6 +105,13 @@ public sealed class AuditRecord
     internal AuditRecord SetDecision(bool isAllowed) =>
         Annotate("authorization.k8s.io/decision", isAllowed ? "allow" : "forbid");
 
+    /// <summary>Corrects the verb of a request that turns out to need another permission.</summary>
+    internal AuditRecord SetVerb(string verb)
+    {
+        _event["verb"] = verb;
+        return this;
+    }
+
     internal void SetImpersonated(Caller caller) => _event["impersonatedUser"] = UserOf(caller);
 
     internal void SetRequest(JsonNode body)

@@ -5,6 +5,7 @@ using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Http;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.ApiServer.Limits;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Connections;
@@ -66,7 +67,9 @@ internal sealed partial class ApiMiddleware(
     }
 
     private AuditRecord? BeginAudit(HttpContext http, RequestInfo info, Caller caller) =>
-        audit?.Begin(http, caller, info.Access, null, info.IsLongRunning, info.Version);
+        audit is null ? null
+        : RegistryRoute.Of(http.Request) is { } route ? audit.Begin(http, caller, route.Access, "registry", false)
+        : audit.Begin(http, caller, info.Access, null, info.IsLongRunning, info.Version);
 
     // Streams, health checks, metrics and cluster administration bypass the concurrency limit and the request timeout.
     private static bool IsLimited(RequestInfo info) => !info.IsLongRunning

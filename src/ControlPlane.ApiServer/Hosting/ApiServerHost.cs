@@ -162,17 +162,18 @@ public sealed class ApiServerHost : IAsyncDisposable
                 options.Oidc is { } oidc ? new(oidc, options.Time, logging.CreateLogger("oidc")) : null, options.Time);
             var aggregator = new Aggregator(
                 pipeline, options.FrontProxy, options.AuthorityPem, logging.CreateLogger<Aggregator>(), stopping.Token);
+            var images = options.Images is null ? null
+                : new ImageRegistry(options.Images, pipeline, logging.CreateLogger<ImageRegistry>(), stopping.Token);
+            images?.AddTo(metrics);
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
-                identities, aggregator, metrics, stopping.Token);
+                identities, aggregator, metrics, images, stopping.Token);
             app.UseWebSockets(
                 new WebSocketOptions
                 {
                     KeepAliveInterval = TimeSpan.FromSeconds(15),
                     KeepAliveTimeout = TimeSpan.FromSeconds(15),
                 });
-            var images = options.Images is null ? null
-                : new ImageRegistry(options.Images, pipeline, logging.CreateLogger<ImageRegistry>(), stopping.Token);
             app.Use(RegistryRouter.AdaptCredentialsAsync);
             app.Use((http, next) => middleware.InvokeAsync(http, _ => next(http)));
             if (images is not null) app.Use(images.Router.InvokeAsync);
@@ -310,6 +311,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         IdentityServices identities,
         Aggregator aggregator,
         MetricsPage metrics,
+        ImageRegistry? images,
         CancellationToken stopping)
     {
         var responses = new ResponseWriter(options.Yaml, options.Time);
@@ -358,7 +360,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, bootstrap, metrics,
-                new MemberEndpoint(store, store as IMemberOperations),
+                new MemberEndpoint(store, store as IMemberOperations, images),
                 options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null,
                 new IssuerEndpoint(pipeline, identities.Issuer, address),
                 new PluginReviewEndpoint(pipeline.Context.Backends.Plugins, stopping), stopping));

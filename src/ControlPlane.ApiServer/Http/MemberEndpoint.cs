@@ -2,7 +2,9 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 
@@ -12,7 +14,7 @@ namespace ControlPlane.ApiServer.Http;
 /// Serves Raft membership operations (list, add, promote, update, remove), leadership transfer and snapshot download.
 /// </summary>
 /// <param name="members">Null if the store's membership is managed externally, as with etcd.</param>
-internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? members)
+internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? members, ImageRegistry? images)
 {
     public const string Root = ServerRoutes.Root;
 
@@ -24,7 +26,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         string[] parts = [.. path[Root.Length..].Split('/').Select(Uri.UnescapeDataString)];
         if (parts is ["members"] && (HttpMethods.IsGet(method) || HttpMethods.IsHead(method)))
         {
-            await SmallBody.RespondAsync(http, List());
+            await SmallBody.RespondAsync(http, await ListAsync(http));
             return true;
         }
 
@@ -39,7 +41,8 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
             throw ApiErrors.NotImplemented("this server stores its objects in etcd; change its members with etcdctl");
         }
 
-        await ServeAsync(http, method, parts, members);
+        var isForced = http.Request.Query["force"] == "true";
+        await ServeAsync(http, method, parts, isForced ? members : images?.Members ?? members);
         return true;
     }
 
@@ -78,16 +81,28 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         }
     }
 
-    private JsonObject List() => new()
+    // The census waits for servers that are down, so a client has to ask for it.
+    private async Task<JsonObject> ListAsync(HttpContext http)
     {
-        ["members"] = new JsonArray([.. store.Members.Select(ToJson)]),
-        ["clusterId"] = members?.State.Cluster.ToString(),
-        ["versionFloor"] = members?.State.VersionFloor,
-    };
+        var census = images is null || http.Request.Query["blobs"] != "true" ? null
+            : await images.TakeCensusAsync(isForChange: false, http.RequestAborted);
+        var list = new JsonObject
+        {
+            ["members"] = new JsonArray([.. store.Members.Select(member => ToJson(member, census?.ReportOf(member)))]),
+            ["clusterId"] = members?.State.Cluster.ToString(),
+            ["versionFloor"] = members?.State.VersionFloor,
+        };
+        if (census?.Lost is not { Count: > 0 } lost) return list;
+        list["lostBlobs"] = lost.Count;
+        if (http.Caller().IsIn(Caller.Masters)) list["lostImages"] = RegistryImage.NamesOf(census.Images, lost);
+        return list;
+    }
 
     private MemberId Find(string nameOrId)
     {
-        if (store.Members.FirstOrDefault(member => member.Name == nameOrId) is { } named) return named.Id;
+        var found = store.Members.FirstOrDefault(member => member.Name == nameOrId)
+            ?? store.Members.FirstOrDefault(member => member.Id.ToString() == nameOrId);
+        if (found is not null) return found.Id;
         if (ulong.TryParse(nameOrId, NumberStyles.None, CultureInfo.InvariantCulture, out var id))
         {
             return new MemberId(id);
@@ -97,7 +112,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
             + $" {string.Join(", ", store.Members.Select(member => member.Name))}");
     }
 
-    private static JsonObject ToJson(MemberStatus member)
+    private static JsonObject ToJson(MemberStatus member, BlobReport? blobs = null)
     {
         var document = new JsonObject
         {
@@ -113,6 +128,8 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         }
 
         if (member.IsDiskFull) document["diskFull"] = true;
+        if (blobs is not null) document["missingBlobs"] = blobs.Missing.Count;
+        if (blobs is { Missing.Count: > 0, Problem: { } problem }) document["blobProblem"] = problem;
         if (member.MatchIndex is { } match) document["matchIndex"] = match;
         if (member.VersionLevel is { } level) document["versionLevel"] = level;
         return document;

@@ -1,16 +1,17 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.Json.Nodes;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Replica;
 using ControlPlane.Store.States;
 using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Images;
 
 /// <summary>Serves blobs to authorized clients and to other servers.</summary>
 internal sealed class BlobEndpoint(
-    BlobStore blobs, BlobReplicator replicator, TagStore tags, IReplicatedStore store, ILogger logger)
+    BlobStore blobs, BlobReplicator replicator, TagStore tags, BlobSync sync, IReplicatedStore store)
 {
     public const string DigestHeader = "Docker-Content-Digest";
 
@@ -36,21 +37,38 @@ internal sealed class BlobEndpoint(
     }
 
     /// <summary>Serves <see cref="BlobReplicator.PeerPath"/>.</summary>
-    public async Task ServePeerAsync(HttpContext http, string namespaceUid, string digest)
+    /// <param name="parts">The rest of the path.</param>
+    public async Task ServePeerAsync(HttpContext http, string[] parts)
     {
         // As on the Raft port: the CA issues this key usage only to servers. The certificate must also be what
         // authenticated the request, because next to a token it is not checked for revocation.
         var usages = http.Connection.ClientCertificate?.Extensions.OfType<X509EnhancedKeyUsageExtension>() ?? [];
+        var record = http.Features.Get<AuditRecord>()?.SetDecision(false);
         if (!http.Caller().Credential.StartsWith(Revocations.CertificatePrefix, StringComparison.Ordinal)
             || !usages.Any(usage => usage.EnhancedKeyUsages[ServerAuthentication] is not null))
         {
             throw new DistributionException(403, "DENIED", "this path is only for the cluster's servers");
         }
 
-        var blob = BlobId.Parse(namespaceUid, digest);
+        record?.SetDecision(true);
+        if (parts is [BlobReplicator.ReportName])
+        {
+            var report = await sync.ReportAsync(isForChange: http.Request.Method == "POST", http.RequestAborted);
+            await RespondAsync(http, report.ToDocument());
+            return;
+        }
+
+        var blob = parts is [var namespaceUid, var digest] ? BlobId.Parse(namespaceUid, digest)
+            : throw new DistributionException(404, "UNSUPPORTED", "this server has no such path; upgrade it");
         if (http.Request.Method != "POST") await SendAsync(http, blob);
         else if (!await replicator.TryFetchAsync(blob) || !blobs.TryTouch(blob)) throw Unknown(blob);
         else http.Response.Headers[BlobReplicator.MemberHeader] = store.Leadership.Self.ToString();
+    }
+
+    public static Task RespondAsync(HttpContext http, JsonObject body)
+    {
+        http.Response.ContentType = "application/json";
+        return http.Response.WriteAsync(body.ToJsonString(), http.RequestAborted);
     }
 
     public static void RespondCreated(HttpContext http, string collection, BlobId blob)
@@ -89,8 +107,6 @@ internal sealed class BlobEndpoint(
         }
 
         // The client detects this too. Its retry then gets a copy from another server.
-        if (Convert.ToHexStringLower(hash.Hash!) == blob.Hex) return;
-        logger.LogWarning("deleting the corrupt blob {Path}; check this server's disk", blobs.PathOf(blob));
-        blobs.Delete(blob, DateTimeOffset.MaxValue);
+        if (Convert.ToHexStringLower(hash.Hash!) != blob.Hex) sync.DeleteCorrupt(blob);
     }
 }

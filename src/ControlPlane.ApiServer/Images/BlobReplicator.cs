@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
@@ -15,10 +16,14 @@ internal sealed class BlobReplicator(
 {
     public const string PeerPath = "/v2/_peer/";
 
+    /// <summary>Below <see cref="PeerPath"/>: the server's <see cref="BlobReport"/>. POST is for a change.</summary>
+    public const string ReportName = "report";
+
     /// <summary>Names the member that responded, because one server can be listed at several addresses.</summary>
     public const string MemberHeader = "Controlplane-Member";
 
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan CopyTimeout = TimeSpan.FromMinutes(10);
 
     private readonly ConcurrentDictionary<BlobId, Lazy<Task<bool>>> _fetches = new();
@@ -97,6 +102,31 @@ internal sealed class BlobReplicator(
                 return (null, $"{server.Authority}: {failure.Message}");
             }
         }
+    }
+
+    /// <summary>Returns the reports of the servers that respond in time, which may include this one.</summary>
+    /// <param name="isForChange">See <see cref="BlobSync.ReportAsync"/>.</param>
+    public async Task<IEnumerable<BlobReport>> RequestReportsAsync(
+        bool isForChange, CancellationToken cancellationToken)
+    {
+        if (store.Members.Count <= 1) return [];
+        using var http = NewClient(ReportTimeout);
+        var reports = await Task.WhenAll(Servers().Select(async server =>
+        {
+            try
+            {
+                using var request = new HttpRequestMessage(
+                    isForChange ? HttpMethod.Post : HttpMethod.Get, new Uri(server, PeerPath + ReportName));
+                using var response = (await http.SendAsync(request, cancellationToken)).EnsureSuccessStatusCode();
+                return BlobReport.Parse(JsonNode.Parse(await response.Content.ReadAsStringAsync(cancellationToken)));
+            }
+            catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                return null;
+            }
+        }));
+        return reports.OfType<BlobReport>();
     }
 
     private async Task<bool> DownloadAsync(BlobId blob)

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Replica.Offline;
 
@@ -22,6 +23,24 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     public bool IsInUse => Directory.Exists(options.Directory);
 
     public string PathOf(BlobId blob) => Path.Combine(_blobs, blob.NamespaceUid, blob.Hex);
+
+    /// <summary>The inverse of <see cref="PathOf"/>.</summary>
+    public static BlobId BlobAt(string path) =>
+        new(Path.GetFileName(Path.GetDirectoryName(path))!, Path.GetFileName(path));
+
+    /// <summary>Returns the ID that a blob's file has by its content, or null if this server lacks it.</summary>
+    public async Task<BlobId?> HashAsync(BlobId blob, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using var file = File.OpenRead(PathOf(blob));
+            return blob with { Hex = Convert.ToHexStringLower(await SHA256.HashDataAsync(file, cancellationToken)) };
+        }
+        catch (IOException absent) when (absent is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
+    }
 
     /// <summary>Returns null if this server lacks the blob.</summary>
     public long? SizeOf(BlobId blob) => new FileInfo(PathOf(blob)) is { Exists: true } file ? file.Length : null;
@@ -53,8 +72,7 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     }
 
     public IEnumerable<BlobId> All() => !Directory.Exists(_blobs) ? [] : Directory.GetDirectories(_blobs)
-        .SelectMany(directory => Directory.GetFiles(directory)
-            .Select(file => new BlobId(Path.GetFileName(directory), Path.GetFileName(file))));
+        .SelectMany(directory => Directory.GetFiles(directory).Select(BlobAt));
 
     /// <summary>Deletes a blob unless it was written or touched after a time.</summary>
     public void Delete(BlobId blob, DateTimeOffset unusedSince)

@@ -22,24 +22,30 @@ internal sealed class BlobWriter : IDisposable
 
     public long Length { get; private set; }
 
-    /// <summary>Appends a stream. After an exception, the writer can only be disposed.</summary>
+    /// <summary>Whether the last append failed in reading its source. It can resume at <see cref="Length"/>.</summary>
+    public bool IsInterrupted { get; private set; }
+
+    /// <summary>Appends a stream. After an exception, dispose the writer unless <see cref="IsInterrupted"/>.</summary>
     /// <param name="expectedBytes">The stream's length if it is known, to fail before reading it.</param>
     /// <exception cref="DistributionException">The quota is exceeded.</exception>
     public async Task AppendAsync(Stream source, long? expectedBytes, CancellationToken cancellationToken)
     {
+        IsInterrupted = false;
         _store.RequireSpace(NamespaceUid, expectedBytes ?? 0);
         using var idle = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await using var file = new FileStream(_path, FileMode.Append, FileAccess.Write);
+        await using var file = new FileStream(_path, FileMode.Append, FileAccess.Write, FileShare.Read, 0);
         var buffer = new byte[1 << 16];
         while (true)
         {
             idle.CancelAfter(IdleTimeout);
+            IsInterrupted = true;
             var count = await source.ReadAtLeastAsync(buffer, buffer.Length, throwOnEndOfStream: false, idle.Token);
+            IsInterrupted = false;
             if (count == 0) break;
             _store.Charge(NamespaceUid, count);
             (_chargedBytes, Length) = (_chargedBytes + count, Length + count);
             _hash.AppendData(buffer, 0, count);
-            await file.WriteAsync(buffer.AsMemory(0, count), cancellationToken);
+            await file.WriteAsync(buffer.AsMemory(0, count), CancellationToken.None);
 
             // On ext4, the Raft log's fsync can wait for other files' dirty pages, so keep those few.
             if (Length % (8 << 20) < count) file.Flush(flushToDisk: true);

@@ -1,6 +1,11 @@
+using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Telemetry;
+using ControlPlane.Replica;
+using ControlPlane.Replica.Offline;
 using ControlPlane.Store.States;
 using Microsoft.Extensions.Logging;
 
@@ -13,7 +18,8 @@ public sealed class ImageRegistry
     internal static readonly TimeSpan GracePeriod = TimeSpan.FromHours(1);
 
     private static readonly TimeSpan UploadIdleMax = TimeSpan.FromMinutes(10);
-    private static readonly TimeSpan SyncInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private readonly PipelineContext _context;
     private readonly BlobStore _blobs;
@@ -30,45 +36,73 @@ public sealed class ImageRegistry
         _replicator = new(_blobs, _context.Store, options, stopping);
         _tags = new(_context, new InProcessClient(pipeline));
         _uploads = new(_blobs, _replicator, _context.Time);
-        Router = new(_context.Store, pipeline.Authorizer, _tags, new(_blobs, _replicator, _tags),
-            new(_blobs, _replicator, _tags, _context.Store, logger), _uploads);
+        Sync = new(_blobs, _replicator, _tags, _context.Store, logger);
+        Router = new(_context.Store, pipeline.Authorizer, _tags, new(_blobs, _replicator, _tags, Sync),
+            new(_blobs, _replicator, _tags, Sync, _context.Store), _uploads);
+        Members = _context.Store is IMemberOperations inner ? new BlobGuardedMembers(inner, this, _context.Time) : null;
     }
+
+    /// <summary>The store's membership operations, with the checks of blobs. Null if it has none.</summary>
+    public IMemberOperations? Members { get; }
 
     internal RegistryRouter Router { get; }
 
-    /// <summary>Fetches the blobs that this server lacks of the current images.</summary>
-    /// <returns>The paths of all of those images' blobs. A blob that could not be fetched has no file.</returns>
-    public async Task<IReadOnlyList<string>> FetchAllAsync(CancellationToken cancellationToken)
-    {
-        var blobs = _tags.ReferencedBlobs(_context.Store.Latest);
-        var (missingCount, reason) = (0, "no reachable server has them; start all servers, or push the images again");
-        foreach (var blob in blobs)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            try
-            {
-                if (!await _replicator.TryFetchAsync(blob)) missingCount++;
-            }
-            catch (DistributionException full)
-            {
-                (missingCount, reason) = (missingCount + 1, full.Message);
-            }
-        }
+    internal BlobSync Sync { get; }
 
-        if (missingCount > 0) _logger.LogWarning("{Count} image blobs are missing: {Reason}", missingCount, reason);
-        return [.. blobs.Select(_blobs.PathOf)];
+    /// <summary>Names the images of a snapshot that a registry directory lacks blobs of, or returns null.</summary>
+    /// <exception cref="InvalidDataException">The snapshot is invalid.</exception>
+    public static string? IncompleteImagesOf(string snapshotPath, string directory)
+    {
+        var (view, prefix) = (SnapshotFile.ViewOf(snapshotPath), ObjectKeys.Prefix(ImageTag.Resource, null));
+        var images = RegistryImage.AllOf(view, view.Range(prefix, ObjectKeys.EndOf(prefix))
+            .Select(record => StoredObjects.ToObject(ImageTag.Resource, record).As<ImageTag>()));
+        var blobs = new BlobStore(new(directory), TimeProvider.System);
+        var missing = images.SelectMany(image => image.Blobs).Where(blob => blobs.SizeOf(blob) is null).ToHashSet();
+        return missing.Count == 0 ? null : RegistryImage.NamesOf(images, missing);
     }
 
-    /// <summary>Collects garbage and fetches missing blobs periodically, until canceled.</summary>
+    /// <summary>Fetches the blobs that this server lacks of the current images.</summary>
+    /// <returns>The paths of all of those images' blobs. A blob that could not be fetched has no file.</returns>
+    public async Task<IReadOnlyList<string>> FetchAllAsync(CancellationToken cancellationToken) =>
+        [.. (await Sync.FetchAllAsync(cancellationToken)).Select(_blobs.PathOf)];
+
+    /// <summary>Verifies a blob, and replaces a corrupt one. Returns false if no server has an intact copy.</summary>
+    /// <param name="path">From <see cref="FetchAllAsync"/>.</param>
+    public Task<bool> TryRepairAsync(string path, CancellationToken cancellationToken) =>
+        Sync.TryRepairAsync(BlobStore.BlobAt(path), cancellationToken);
+
+    /// <summary>Asks all servers which blobs they lack. Without images, it asks none.</summary>
+    /// <param name="isForChange">See <see cref="BlobSync.ReportAsync"/>. If false, this needs no quorum.</param>
+    /// <exception cref="StoreUnavailableException">There is no quorum.</exception>
+    internal async Task<BlobCensus> TakeCensusAsync(bool isForChange, CancellationToken cancellationToken)
+    {
+        var store = _context.Store;
+        var images = _tags.Images(isForChange ? await store.ReadAsync(cancellationToken) : store.Latest);
+        return new(store.Members, images, images.Count == 0 ? [] :
+        [
+            await Sync.ReportAsync(isForChange, cancellationToken),
+            .. await _replicator.RequestReportsAsync(isForChange, cancellationToken),
+        ]);
+    }
+
+    internal void AddTo(MetricsPage metrics) => metrics.Add("controlplane_registry_missing_blobs",
+        "Blobs of images that this server lacks.", () => Sync.ReportOn(_context.Store.Latest).Missing.Count);
+
+    /// <summary>Fetches missing blobs, verifies the others and collects garbage, until canceled.</summary>
     internal async Task RunAsync(CancellationToken stopping)
     {
+        var (time, maintained) = (_context.Time, _context.Time.GetTimestamp());
         while (!stopping.IsCancellationRequested)
         {
             try
             {
-                await Task.Delay(SyncInterval, _context.Time, stopping);
-                if (_blobs.IsInUse) await CollectAsync(_context.Time.GetUtcNow(), stopping);
-                await FetchAllAsync(stopping);
+                await Task.Delay(PollInterval, time, stopping);
+                var isMaintenanceDue = time.GetElapsedTime(maintained) >= MaintenanceInterval;
+                if (isMaintenanceDue) maintained = time.GetTimestamp();
+                if (isMaintenanceDue || Sync.IsFetchDue) await Sync.FetchAllAsync(stopping);
+                if (!isMaintenanceDue || !_blobs.IsInUse) continue;
+                await CollectAsync(time.GetUtcNow(), stopping);
+                await Sync.ScrubAsync(time.GetUtcNow(), stopping);
             }
             catch (Exception failure)
             {

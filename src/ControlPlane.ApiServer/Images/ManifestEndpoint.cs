@@ -7,15 +7,16 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.ApiServer.Images;
 
 /// <summary>Serves authorized requests for <c>/v2/REPOSITORY/manifests/REFERENCE</c>.</summary>
-internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator replicator, TagStore tags)
+internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator replicator, TagStore tags, BlobSync sync)
 {
     // Bounds the size of an ImageTag to about 75 KB.
     private const int BlobsMax = 1000;
 
     public async Task GetAsync(HttpContext http, StoreView view, ImageRepository repository, string reference)
     {
-        var image = tags.In(view, repository)
-            .FirstOrDefault(one => one.Spec.Tag == reference || one.Spec.Blobs.Contains(reference))
+        var image = tags.In(view, repository).FirstOrDefault(one => one.Spec.Tag == reference
+                || one.Spec.Digest == reference)
+            ?? await FindIndexOfAsync(view, repository, reference, http.RequestAborted)
             ?? throw Unknown(repository, reference);
         var blob = repository.BlobOf(image.Spec.Tag == reference ? image.Spec.Digest : reference);
         var content = await ReadAsync(blob, http.RequestAborted);
@@ -67,9 +68,36 @@ internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator r
     {
         var images = tags.In(view, repository)
             .Where(image => image.Spec.Tag == reference || image.Spec.Digest == reference).ToList();
+        if (await FindIndexOfAsync(view, repository, reference, http.RequestAborted) is { } index)
+        {
+            throw new DistributionException(409, "DENIED",
+                $"the index {repository}@{index.Spec.Digest} refers to this manifest; delete the index first");
+        }
+
         if (images.Count == 0) throw Unknown(repository, reference);
         foreach (var image in images) await tags.DeleteAsync(view, image, http.RequestAborted);
         http.Response.StatusCode = StatusCodes.Status202Accepted;
+    }
+
+    // Returns an image that is an index and lists the manifest, possibly through other indexes.
+    private async Task<ImageTag?> FindIndexOfAsync(
+        StoreView view, ImageRepository repository, string digest, CancellationToken cancellationToken)
+    {
+        var seen = new HashSet<string>();
+        foreach (var image in tags.In(view, repository)
+            .Where(one => one.Spec.Digest != digest && one.Spec.Blobs.Contains(digest)))
+        {
+            var pending = new Queue<string>([image.Spec.Digest]);
+            while (pending.TryDequeue(out var next))
+            {
+                if (next == digest) return image;
+                if (!seen.Add(next)) continue;
+                var manifest = ManifestOutline.Parse(await ReadAsync(repository.BlobOf(next), cancellationToken));
+                if (manifest.IsIndex) manifest.Children.ForEach(child => pending.Enqueue(child.Digest));
+            }
+        }
+
+        return null;
     }
 
     private async Task<Dictionary<BlobId, long>> ResolveChildrenAsync(
@@ -113,8 +141,9 @@ internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator r
         if (blobs.SizeOf(blob) > ManifestOutline.SizeMaxBytes) throw TooLarge();
         var content = await File.ReadAllBytesAsync(blobs.PathOf(blob), cancellationToken);
         if (BlobId.Of(blob.NamespaceUid, content) == blob) return content;
-        blobs.Delete(blob, DateTimeOffset.MaxValue);
-        throw BlobEndpoint.Unavailable(blob);
+        return await sync.TryRepairAsync(blob, cancellationToken)
+            ? await File.ReadAllBytesAsync(blobs.PathOf(blob), cancellationToken)
+            : throw BlobEndpoint.Unavailable(blob);
     }
 
     private static DistributionException TooLarge() => new(413, "SIZE_INVALID", "a manifest may have at most 1 MiB");

@@ -6,6 +6,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Storage;
@@ -19,6 +20,8 @@ namespace ControlPlane.ApiServer.Images;
 internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer authorizer, TagStore tags,
     ManifestEndpoint manifests, BlobEndpoint blobs, UploadEndpoint uploads)
 {
+    private static readonly string[] ContainerLists = ["containers", "initContainers", "ephemeralContainers"];
+
     /// <summary>
     /// Runs before authentication. Registry clients send credentials only after a challenge, and can only send a token
     /// as the password of Basic authentication.
@@ -56,44 +59,46 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
         {
             var error = failure as DistributionException ?? DistributionException.Of(((ApiException)failure).Status);
             http.Response.StatusCode = error.Status;
-            await RespondAsync(http, error.ToDocument());
+            await BlobEndpoint.RespondAsync(http, error.ToDocument());
         }
     }
 
     private async Task RouteAsync(HttpContext http)
     {
-        var (method, parts) = (http.Request.Method, http.Request.Path.Value!.TrimEnd('/').Split('/')[2..]);
-        if (parts is ["_peer", var uid, var wanted])
+        var (isRead, parts) = (http.Request.Method is "GET" or "HEAD", RegistryRoute.PartsOf(http.Request));
+        if (parts is ["_peer", .. var rest])
         {
-            await blobs.ServePeerAsync(http, uid, wanted);
+            await blobs.ServePeerAsync(http, rest);
             return;
         }
 
         // A linearizable read, so that an image can be pulled from any server as soon as it is pushed.
         var view = await store.ReadAsync(http.RequestAborted);
-        ImageRepository Open(string verb, string[] path) => Authorize(view, http.Caller(), verb, path);
-        await ((method, parts) switch
+        if (RegistryRoute.Of(http.Request) is not { } route)
         {
-            ("GET" or "HEAD", []) => RespondAsync(http, []),
-            ("GET" or "HEAD", [.. var path, "manifests", var reference]) =>
-                manifests.GetAsync(http, view, Open("get", path), reference),
-            ("PUT", [.. var path, "manifests", var reference]) =>
-                manifests.PutAsync(http, Open("create", path), reference, () => Open("update", path)),
-            ("DELETE", [.. var path, "manifests", var reference]) =>
-                manifests.DeleteAsync(http, view, Open("delete", path), reference),
-            ("POST", [.. var path, "blobs", "uploads"]) => uploads.StartAsync(http, Open("create", path)),
-            ("GET" or "PATCH" or "PUT" or "DELETE", [.. var path, "blobs", "uploads", var id]) =>
-                uploads.ContinueAsync(http, Open("create", path), id),
-            ("GET" or "HEAD", [.. var path, "blobs", var digest]) =>
-                blobs.GetAsync(http, view, Open("get", path), digest),
-            ("GET", [.. var path, "tags", "list"]) => ListTagsAsync(http, view, Open("list", path)),
-            _ => throw new DistributionException(method is "GET" or "HEAD" ? 404 : 405, "UNSUPPORTED",
-                "the registry supports pull, push, listing tags and deleting manifests"),
+            await (isRead && parts is [] ? BlobEndpoint.RespondAsync(http, []) : throw new DistributionException(
+                isRead ? 404 : 405, "UNSUPPORTED",
+                "the registry supports pull, push, listing tags and deleting manifests"));
+            return;
+        }
+
+        var (repository, reference) = (Open(http, view, route.Access, route.Path), route.Reference);
+        await (route.Action switch
+        {
+            RegistryAction.GetManifest => manifests.GetAsync(http, view, repository, reference),
+            RegistryAction.PutManifest => manifests.PutAsync(http, repository, reference,
+                () => Open(http, view, route.Access with { Verb = "update" }, route.Path)),
+            RegistryAction.DeleteManifest => manifests.DeleteAsync(http, view, repository, reference),
+            RegistryAction.StartUpload => uploads.StartAsync(http, repository),
+            RegistryAction.ContinueUpload => uploads.ContinueAsync(http, repository, reference),
+            RegistryAction.GetBlob => blobs.GetAsync(http, view, repository, reference),
+            _ => ListTagsAsync(http, view, repository),
         });
     }
 
-    private ImageRepository Authorize(StoreView view, Caller caller, string verb, string[] path)
+    private ImageRepository Open(HttpContext http, StoreView view, AccessRequest access, string[] path)
     {
+        var record = http.Features.Get<AuditRecord>()?.SetVerb(access.Verb).SetDecision(false);
         var full = string.Join('/', path);
         if (path is not [var @namespace, _, ..] || full.Length > 255 || !path.All(PathComponent().IsMatch))
         {
@@ -101,26 +106,37 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
                 + "NAMESPACE/NAME in at most 255 lowercase letters, digits and separators, such as default/web");
         }
 
-        if (verb != "get" || NodeScope.Of(caller) is not { } node || !HasPodUsingRegistry(view, node, @namespace))
+        var caller = http.Caller();
+        if (access.Verb != "get" || NodeScope.Of(caller) is not { } node
+            || !HasPodUsingRegistry(view, node, @namespace))
         {
-            authorizer.Require(caller, AccessRequest.For(verb, ImageTag.Resource, @namespace));
+            authorizer.Require(caller, access);
         }
 
-        var uid = tags.NamespaceUidOf(view, @namespace) ?? throw new DistributionException(404, "NAME_UNKNOWN",
+        record?.SetDecision(true);
+        var uid = RegistryImage.NamespaceUidOf(view, @namespace) ?? throw new DistributionException(404, "NAME_UNKNOWN",
             $"the namespace \"{@namespace}\" does not exist; a repository is NAMESPACE/NAME, such as default/web");
         return new(@namespace, uid, full[(@namespace.Length + 1)..]);
     }
 
+    // Only the spec counts, because a node writes its pods' status and annotations.
     private static bool HasPodUsingRegistry(StoreView view, NodeScope node, string @namespace)
     {
-        var image = Encoding.UTF8.GetBytes($"\"image\":\"{ImageTag.RegistryHost}/{@namespace}/");
-        var prefix = ObjectKeys.Prefix(Pod.Resource, @namespace);
+        var (images, prefix) = ($"{ImageTag.RegistryHost}/{@namespace}/", ObjectKeys.Prefix(Pod.Resource, @namespace));
         return view.Range(prefix, ObjectKeys.EndOf(prefix))
-            .Any(pod => pod.Value.Span.IndexOf(image) >= 0 && node.Covers(StoredPods.NodeName(pod.Value.Span)));
+            .Where(pod => node.Covers(StoredPods.NodeName(pod.Value.Span))).Select(StoredObjects.ToDocument)
+            .SelectMany(pod => ContainerLists.SelectMany(list => pod.Items("spec", list)))
+            .Any(container => container.Text("image").StartsWith(images, StringComparison.Ordinal));
     }
 
     private Task ListTagsAsync(HttpContext http, StoreView view, ImageRepository repository)
     {
+        if (!tags.In(view, repository).Any())
+        {
+            throw new DistributionException(404, "NAME_UNKNOWN", $"the repository {repository} has no images; "
+                + $"`controlplane get imagetags -n {repository.Namespace}` lists those of the namespace");
+        }
+
         var names = tags.In(view, repository).Select(image => image.Spec.Tag).OfType<string>()
             .Where(tag => string.CompareOrdinal(tag, http.Request.Query["last"]) > 0)
             .Order(StringComparer.Ordinal).ToList();
@@ -133,13 +149,8 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
             }
         }
 
-        return RespondAsync(http, new() { ["name"] = $"{repository}", ["tags"] = new JsonArray([.. names]) });
-    }
-
-    private static Task RespondAsync(HttpContext http, JsonObject body)
-    {
-        http.Response.ContentType = "application/json";
-        return http.Response.WriteAsync(body.ToJsonString(), http.RequestAborted);
+        return BlobEndpoint.RespondAsync(
+            http, new() { ["name"] = $"{repository}", ["tags"] = new JsonArray([.. names]) });
     }
 
     [GeneratedRegex(@"^[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*\z")]

@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ImageTags;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
@@ -15,11 +14,6 @@ namespace ControlPlane.ApiServer.Images;
 /// <summary>Reads and writes ImageTags as the server. Callers authorize the user.</summary>
 internal sealed class TagStore(PipelineContext context, IResourceClient client)
 {
-    public string? NamespaceUidOf(StoreView view, string @namespace) =>
-        context.Find(view, new(Namespace.Resource, null, @namespace)) is { } record
-            ? StoredObjects.ToObject(Namespace.Resource, record).Uid
-            : null;
-
     /// <param name="namespace">Null for all namespaces.</param>
     public IEnumerable<ImageTag> All(StoreView view, string? @namespace) =>
         context.Values.All<ImageTag>(view, @namespace).Select(found => found.Object);
@@ -27,15 +21,10 @@ internal sealed class TagStore(PipelineContext context, IResourceClient client)
     public IEnumerable<ImageTag> In(StoreView view, ImageRepository repository) =>
         All(view, repository.Namespace).Where(image => image.Spec.Repository == repository.Name);
 
+    public List<RegistryImage> Images(StoreView view) => RegistryImage.AllOf(view, All(view, null));
+
     /// <summary>Returns the blobs of all images.</summary>
-    public HashSet<BlobId> ReferencedBlobs(StoreView view) =>
-    [
-        .. All(view, null).GroupBy(image => image.Metadata.Namespace!).SelectMany(images =>
-        {
-            var uid = NamespaceUidOf(view, images.Key) ?? "";
-            return images.SelectMany(image => image.Spec.Blobs).Select(digest => BlobId.TryParse(uid, digest));
-        }).OfType<BlobId>(),
-    ];
+    public HashSet<BlobId> ReferencedBlobs(StoreView view) => [.. Images(view).SelectMany(image => image.Blobs)];
 
     /// <summary>Stores an image. The tag's previous image stays, untagged, for those who pinned its digest.</summary>
     /// <param name="authorizeMove">Throws if the user may not move a tag to another image.</param>

@@ -13,6 +13,10 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
     // Docker uploads five layers at a time.
     private const int IdlePerNamespaceMax = 100;
 
+    private static readonly TimeSpan HandoverTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly ConcurrentDictionary<string, Task> _busy = new();
+
     // A request removes its upload from here while it runs, which makes it the only owner.
     private readonly ConcurrentDictionary<string, (BlobWriter Writer, DateTimeOffset Since)> _idle = new();
 
@@ -28,11 +32,34 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
         return ServeAsync(http, repository, Guid.NewGuid().ToString(), blobs.Create(repository.NamespaceUid));
     }
 
-    public Task ContinueAsync(HttpContext http, ImageRepository repository, string id) =>
-        _idle.TryRemove($"{repository.NamespaceUid}/{id}", out var upload)
-            ? ServeAsync(http, repository, id, upload.Writer)
-            : throw new DistributionException(404, "BLOB_UPLOAD_UNKNOWN",
+    public async Task ContinueAsync(HttpContext http, ImageRepository repository, string id)
+    {
+        // A client can resume an interrupted upload before this server has finished the request that was cut.
+        var key = $"{repository.NamespaceUid}/{id}";
+        if (_busy.TryGetValue(key, out var earlier))
+        {
+            await earlier.WaitAsync(HandoverTimeout, time, http.RequestAborted)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        if (!_idle.TryRemove(key, out var upload))
+        {
+            throw new DistributionException(404, "BLOB_UPLOAD_UNKNOWN",
                 "the upload has expired, is in use, or was started on another server; push again");
+        }
+
+        var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _busy[key] = finished.Task;
+        try
+        {
+            await ServeAsync(http, repository, id, upload.Writer);
+        }
+        finally
+        {
+            _busy.TryRemove(KeyValuePair.Create(key, finished.Task));
+            finished.SetResult();
+        }
+    }
 
     public void Expire(DateTimeOffset idleSince)
     {
@@ -75,11 +102,16 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
             response.Headers.Location = $"/v2/{repository}/blobs/uploads/{id}";
             response.Headers.Range = $"0-{Math.Max(0, writer.Length - 1)}";
             response.Headers["Docker-Upload-UUID"] = id;
-            isOpen = _idle.TryAdd($"{repository.NamespaceUid}/{id}", (writer, time.GetUtcNow()));
+            isOpen = true;
         }
         finally
         {
-            if (!isOpen) writer.Dispose();
+            // The client of an interrupted POST does not know the upload's ID.
+            if (isOpen || (writer.IsInterrupted && request.Method is "PATCH" or "PUT"))
+            {
+                _idle[$"{repository.NamespaceUid}/{id}"] = (writer, time.GetUtcNow());
+            }
+            else writer.Dispose();
         }
     }
 }

@@ -38,6 +38,10 @@ public static class SnapshotFile
         };
     }
 
+    /// <summary>Returns the snapshot's keys and values. Encrypted values stay encrypted.</summary>
+    /// <exception cref="InvalidDataException">See <see cref="Inspect"/>.</exception>
+    public static StoreView ViewOf(string path) => Read(path).State.View;
+
     /// <summary>
     /// Verifies a synced file and renames it to its final name. Durable on return. An existing file is replaced only by
     /// a valid snapshot.

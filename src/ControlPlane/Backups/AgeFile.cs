@@ -86,7 +86,9 @@ internal static class AgeFile
             await input.ReadExactlyAsync(next, cancellationToken);
             if (count <= Version.Length && next[0] != $"{Version}\n"[count])
             {
-                throw new InvalidDataException("it is not an encrypted backup; for a snapshot, use `snapshot restore`");
+                throw new InvalidDataException(count == 0 && next[0] == '-'
+                    ? "it seems to be ASCII-armored; decrypt it with `age -d`, and encrypt it again without -a"
+                    : "it is not an encrypted backup; for a snapshot, use `snapshot restore`");
             }
 
             line.Append((char)next[0]);

@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using ControlPlane.Cli;
 using ControlPlane.Replica.Offline;
@@ -9,10 +10,12 @@ namespace ControlPlane.Backups;
 /// <summary>What a server puts into a backup.</summary>
 /// <param name="ReadKeys">Returns the files of <c>pki</c> by name.</param>
 /// <param name="FetchBlobsAsync">Returns the paths of the current images' blobs, some of which may not exist.</param>
+/// <param name="TryRepairBlobAsync">Returns whether a path has an intact blob, after replacing a corrupt one.</param>
 internal sealed record BackupSources(
     Func<Stream, CancellationToken, Task> WriteSnapshotAsync,
     Func<IReadOnlyDictionary<string, byte[]>> ReadKeys,
-    Func<CancellationToken, Task<IReadOnlyList<string>>> FetchBlobsAsync);
+    Func<CancellationToken, Task<IReadOnlyList<string>>> FetchBlobsAsync,
+    Func<string, CancellationToken, Task<bool>> TryRepairBlobAsync);
 
 /// <summary>
 /// The plain form of a backup: a gzipped tar of <c>snapshot/</c>, <c>pki/</c> and <c>registry/</c>. A tar entry needs
@@ -48,7 +51,7 @@ internal static partial class BackupArchive
         var missing = new List<string>();
         foreach (var path in blobs.Union(await sources.FetchBlobsAsync(stop)))
         {
-            await using var blob = File.Exists(path) ? File.OpenRead(path) : null;
+            await using var blob = await sources.TryRepairBlobAsync(path, stop) ? File.OpenRead(path) : null;
             if (blob is null) missing.Add(path);
             else await AddAsync($"{Registry}/{string.Join('/', path.Split('/')[^3..])}", blob);
         }
@@ -56,7 +59,9 @@ internal static partial class BackupArchive
         return missing.Count == 0 ? 0 : missing.Intersect(await sources.FetchBlobsAsync(stop)).Count();
     }
 
-    /// <summary>Unpacks into an empty directory, where <see cref="Snapshot"/> becomes a single file.</summary>
+    /// <summary>
+    /// Unpacks into an empty directory, where <see cref="Snapshot"/> becomes a single file. Corrupt blobs are left out.
+    /// </summary>
     /// <exception cref="InvalidDataException">The archive is not a backup.</exception>
     public static async Task ExtractAsync(Stream input, string directory, CancellationToken stop)
     {
@@ -79,13 +84,22 @@ internal static partial class BackupArchive
                 await (entry.DataStream ?? Stream.Null).CopyToAsync(file, stop);
             }
 
-            if (!isPart) DurableFile.Publish(path, Path.Combine(directory, entry.Name));
+            if (isPart) continue;
+            if (await IsCorruptBlobAsync(entry.Name, path, stop)) File.Delete(path);
+            else DurableFile.Publish(path, Path.Combine(directory, entry.Name));
         }
 
         if (!File.Exists(Path.Combine(directory, Snapshot)) || !Directory.Exists(Path.Combine(directory, Pki)))
         {
             throw new InvalidDataException("it has no snapshot or no keys, so it is not a backup");
         }
+    }
+
+    private static async Task<bool> IsCorruptBlobAsync(string name, string path, CancellationToken stop)
+    {
+        if (!name.StartsWith(Registry, StringComparison.Ordinal)) return false;
+        await using var file = File.OpenRead(path);
+        return Convert.ToHexStringLower(await SHA256.HashDataAsync(file, stop)) != Path.GetFileName(name);
     }
 
     [GeneratedRegex(@"^(snapshot/[0-9]+|pki/(?!\.\.?\z)[^/\0]+|registry/blobs/[\w-]+/[0-9a-f]{64})\z")]

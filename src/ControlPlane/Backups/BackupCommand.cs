@@ -1,5 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Api.Quantities;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Replica.Offline;
@@ -102,7 +103,7 @@ internal static class BackupCommand
                 {
                     foreach (var part in parts.Where(part => Directory.Exists(Path.Combine(staging, part))))
                     {
-                        Directory.Move(Path.Combine(staging, part), Path.Combine(target.Data, part));
+                        DurableFile.PublishDirectory(Path.Combine(staging, part), Path.Combine(target.Data, part));
                     }
 
                     var kubeconfig = Path.GetFullPath(Path.Combine(target.Data, "kubeconfig"));
@@ -110,7 +111,7 @@ internal static class BackupCommand
                         kubeconfig, [.. hosts.Select(host => new Uri($"https://{host}:{parsed.GetValue(port)}"))], pki);
                     terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
                 });
-                return ExitCode.Success;
+                return ReportImages(staging, target, terminal);
             }
             finally
             {
@@ -118,6 +119,20 @@ internal static class BackupCommand
             }
         });
         return restore;
+    }
+
+    // Incomplete images fail a verification, but must not prevent the recovery of everything else.
+    private static int ReportImages(string staging, RestoreTarget target, Terminal terminal)
+    {
+        var registry = Path.Combine(target.IsDryRun ? staging : target.Data, BackupArchive.Registry);
+        if (ImageRegistry.IncompleteImagesOf(Path.Combine(staging, BackupArchive.Snapshot), registry) is { } images)
+        {
+            var problem = $"the backup has missing or corrupt blobs of {images}; push these images again after the "
+                + "restore, or use an older backup";
+            terminal.Error.WriteLine(target.IsDryRun ? throw new CommandException(problem) : $"warning: {problem}");
+        }
+
+        return ExitCode.Success;
     }
 
     private static List<byte[]> ReadIdentities(string path)

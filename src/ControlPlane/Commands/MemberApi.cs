@@ -10,6 +10,9 @@ internal static class MemberApi
 {
     public const string Root = "/controlplane/v1/";
 
+    /// <summary>The list of members, with the image blobs that each lacks.</summary>
+    public const string ListWithBlobs = "members?blobs=true";
+
     private static readonly TimeSpan PromoteRetryInterval = TimeSpan.FromMilliseconds(500);
 
     /// <exception cref="ApiException">The server rejected the request.</exception>
@@ -23,9 +26,12 @@ internal static class MemberApi
             "unexpected response from the server; check that the client and server versions match");
     }
 
+    public static string QueryOf(bool isForced) => isForced ? "?force=true" : "";
+
     /// <summary>Promotes a learner, retrying until it has caught up or the timeout expires.</summary>
     public static async Task<JsonObject> PromoteAsync(
-        Cluster cluster, Terminal terminal, string member, TimeSpan timeout, CancellationToken cancellationToken)
+        Cluster cluster, Terminal terminal, string member, TimeSpan timeout, bool isForced,
+        CancellationToken cancellationToken)
     {
         var started = TimeProvider.System.GetTimestamp();
         while (true)
@@ -33,7 +39,7 @@ internal static class MemberApi
             try
             {
                 return await SendAsync(cluster,
-                    terminal, HttpMethod.Post, $"members/{Uri.EscapeDataString(member)}/promote",
+                    terminal, HttpMethod.Post, $"members/{Uri.EscapeDataString(member)}/promote{QueryOf(isForced)}",
                     null, cancellationToken);
             }
             catch (ApiException rejection)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 
@@ -34,8 +35,8 @@ internal static class MemberCommand
         list.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var document =
-                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken);
+            var document = await MemberApi.SendAsync(
+                cluster, terminal, HttpMethod.Get, MemberApi.ListWithBlobs, null, cancellationToken);
             if (parsed.GetValue(output) == "json") terminal.Out.WriteLine(document.ToJsonString());
             else Print(document, terminal);
             return ExitCode.Success;
@@ -88,26 +89,31 @@ internal static class MemberCommand
             Description = "Seconds to wait for it to catch up (default: fail immediately)",
             HelpName = "SECONDS",
         };
-        return Change(terminal, "promote", "Promote a learner to a voter once it has caught up.",
+        var force = new Option<bool>("--force") { Description = "Promote it even if it lacks image blobs" };
+        return Change(terminal, "promote", "Promote a learner to a voter once it has the log and the image blobs.",
             "controlplane member promote s4\ncontrolplane member promote s4 --wait 60",
-            [wait], async (cluster, parsed, nameOrId, cancellationToken) =>
+            [wait, force], async (cluster, parsed, nameOrId, cancellationToken) =>
             {
                 var promoted = await MemberApi.PromoteAsync(cluster, terminal, nameOrId,
-                    Saturating.Seconds(parsed.GetValue(wait)), cancellationToken);
+                    Saturating.Seconds(parsed.GetValue(wait)), parsed.GetValue(force), cancellationToken);
                 return $"member {promoted["name"]} promoted to voter";
             });
     }
 
-    private static CommandWithExamples Remove(Terminal terminal) => Change(
-        terminal, "remove", "Remove a server permanently. Its ID is never reused, and it cannot rejoin with its data.",
+    private static CommandWithExamples Remove(Terminal terminal)
+    {
+        var force = new Option<bool>("--force") { Description = "Remove it even if images are lost with it" };
+        return Change(terminal, "remove",
+            "Remove a server permanently. Its ID is never reused, and it cannot rejoin with its data.",
             "controlplane member remove s2",
-        [], async (cluster, _, nameOrId, cancellationToken) =>
-        {
-            var removed = await MemberApi.SendAsync(
-                cluster, terminal, HttpMethod.Delete, $"members/{Uri.EscapeDataString(nameOrId)}",
-                null, cancellationToken);
-            return $"member {removed["name"]} removed, id {removed["id"]}";
-        });
+            [force], async (cluster, parsed, nameOrId, cancellationToken) =>
+            {
+                var path = $"members/{Uri.EscapeDataString(nameOrId)}{MemberApi.QueryOf(parsed.GetValue(force))}";
+                var removed =
+                    await MemberApi.SendAsync(cluster, terminal, HttpMethod.Delete, path, null, cancellationToken);
+                return $"member {removed["name"]} removed, id {removed["id"]}";
+            });
+    }
 
     private static CommandWithExamples Update(Terminal terminal)
     {
@@ -155,7 +161,8 @@ internal static class MemberCommand
         foreach (var member in (document["members"] as JsonArray ?? []).OfType<JsonObject>())
         {
             var since = member["unreachableSince"] is { } moment ? $" since {moment}" : "";
-            var state = $"{member["state"]}{since}{(member["diskFull"] is null ? "" : ", disk full")}";
+            var blobs = member.Number("missingBlobs") is > 0 and var count ? $", lacks {count} image blobs" : "";
+            var state = $"{member["state"]}{since}{(member["diskFull"] is null ? "" : ", disk full")}{blobs}";
             rows.Add((string[])[$"{member["name"]}",
                 $"{member["id"]}", $"{member["role"]}", state, $"{member["peerAddress"]}"]);
         }

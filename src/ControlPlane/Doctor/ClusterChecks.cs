@@ -7,7 +7,7 @@ namespace ControlPlane.Doctor;
 internal static class ClusterChecks
 {
     public static readonly DoctorCheck[] All =
-        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, Backup];
+        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, Images, Backup];
 
     private const double SkewSecondsMax = 2, SecondsPerDay = 86_400;
 
@@ -16,7 +16,7 @@ internal static class ClusterChecks
         var hosts = cluster.Servers.Concat(cluster.Nodes.Select(node => node.Agent).OfType<Surveyed>());
         return
         [
-            .. OfMembers(cluster), .. cluster.Nodes.SelectMany(node => OfNode(node, cluster)),
+            .. OfMembers(cluster), .. OfImages(cluster), .. cluster.Nodes.SelectMany(node => OfNode(node, cluster)),
             .. hosts.SelectMany(OfHost), .. OfVersions(cluster),
             .. cluster.Servers.Select(server => server.Metrics).OfType<Scrape>()
                 .OrderByDescending(server => server["controlplane_store_revision"]).Take(1).SelectMany(OfStore),
@@ -67,6 +67,24 @@ internal static class ClusterChecks
         {
             yield return new(Quorum, false, $"{server.Name} was not checked: {server.Error}",
                 "run doctor on a host that reaches every server");
+        }
+    }
+
+    private static IEnumerable<Finding> OfImages(ClusterSurvey cluster)
+    {
+        if (cluster.Members.Number("lostBlobs") is { } lost)
+        {
+            yield return new(Images, true,
+                $"no reachable server has {lost} blobs of {cluster.Members.TextOrNull("lostImages") ?? "images"}",
+                "start all servers, or push or delete these images");
+        }
+
+        foreach (var member in cluster.Members.Items("members").Where(member => member.Number("missingBlobs") > 0))
+        {
+            var problem = member.TextOrNull("blobProblem");
+            yield return new(Images, problem is not null,
+                $"server {member.Text("name")} lacks {member.Number("missingBlobs")} image blobs",
+                problem ?? "wait until it has copied them; if it does not, read its log");
         }
     }
 

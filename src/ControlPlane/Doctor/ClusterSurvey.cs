@@ -29,7 +29,7 @@ internal sealed record ClusterSurvey(
     /// <exception cref="ApiException">No server responds, or the user lacks a permission.</exception>
     public static async Task<ClusterSurvey> ReadAsync(ApiConnection api, CancellationToken cancellationToken)
     {
-        var members = await GetAsync(MemberApi.Root + "members");
+        var members = await GetAsync(MemberApi.Root + MemberApi.ListWithBlobs);
         var endpoints = await GetAsync("/api/v1/namespaces/default/endpoints/kubernetes?resourceVersion=0");
         var published =
             from subset in endpoints.Items("subsets")

@@ -12,6 +12,7 @@ internal enum DoctorCheck
     Certificates,
     Versions,
     Network,
+    Images,
     Backup,
 }
 

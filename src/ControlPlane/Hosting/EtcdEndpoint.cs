@@ -42,7 +42,7 @@ internal static class EtcdEndpoint
                     Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Trust, IsAdministrator) : null,
                 },
                 store,
-                store,
+                api.Images?.Members ?? store,
                 cancellationToken);
         }
         catch (IOException taken)

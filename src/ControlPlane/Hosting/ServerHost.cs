@@ -50,7 +50,8 @@ internal sealed class ServerHost : IAsyncDisposable
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         if (settings.Backups is { } backups && opened.Member is { } member)
         {
-            var sources = new BackupSources(member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync);
+            var sources = new BackupSources(
+                member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync, api.Images!.TryRepairAsync);
             others.Add(_ =>
                 new BackupScheduler(backups, sources, member.State.Cluster, api.Client, TimeProvider.System, log));
         }

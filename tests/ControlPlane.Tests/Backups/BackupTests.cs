@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Backups;
@@ -30,7 +31,8 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
             if (_isBroken) throw new IOException("lost the quorum");
         },
         () => new Dictionary<string, byte[]> { ["ca.key"] = [2], ["revoked"] = [] },
-        _ => Task.FromResult<IReadOnlyList<string>>(_blobs));
+        _ => Task.FromResult<IReadOnlyList<string>>(_blobs),
+        (path, _) => Task.FromResult(File.Exists(path)));
 
     // The hour and minute of each file.
     private string Times => string.Join(' ',
@@ -81,6 +83,21 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
             input => BackupArchive.ExtractAsync(input, _scratch.DirectoryPath, Stop));
         Assert.True(_snapshot.SequenceEqual(File.ReadAllBytes(_scratch["snapshot"])));
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(_scratch["pki/ca.key"]));
+    }
+
+    [Fact]
+    public async Task A_corrupt_blob_is_not_extracted()
+    {
+        var directory = Directory.CreateDirectory(_scratch["blobs/uid"]).FullName;
+        foreach (var (named, stored) in ((byte, byte)[])[(1, 1), (2, 3)])
+        {
+            _blobs.Add($"{directory}/{Convert.ToHexStringLower(SHA256.HashData([named]))}");
+            File.WriteAllBytes(_blobs[^1], [stored]);
+        }
+
+        await StreamPipe.RunAsync(output => BackupArchive.WriteAsync(Sources, output, Stop),
+            input => BackupArchive.ExtractAsync(input, _scratch.DirectoryPath, Stop));
+        Assert.Equal([1], File.ReadAllBytes(Assert.Single(Directory.GetFiles(_scratch["registry/blobs/uid"]))));
     }
 
     [Fact]

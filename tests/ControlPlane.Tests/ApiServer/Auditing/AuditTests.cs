@@ -20,6 +20,7 @@ public sealed class AuditTests : IAsyncDisposable
 
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
     private readonly HttpClient _client = new();
+    private readonly Scratch _scratch = new();
     private ApiServerHost? _host;
     private bool _isDiskFull;
 
@@ -91,6 +92,22 @@ public sealed class AuditTests : IAsyncDisposable
         Assert.Equal(["127.0.0.1"], entry.Texts("sourceIPs"));
     }
 
+    [Theory]
+    [InlineData("GET", "manifests/1", "get", ServerFixture.NobodyToken, "forbid")]
+    [InlineData("POST", "blobs/uploads/", "create", ServerFixture.NobodyToken, "forbid")]
+    [InlineData("GET", "tags/list", "list", ServerFixture.AdminToken, "allow")]
+    public async Task A_registry_request_is_logged_as_the_permission_that_it_needs(
+        string method, string path, string verb, string token, string decision)
+    {
+        await StartAsync("{level: Metadata, namespaces: [default], resources: [{group: controlplane.dev}]}");
+        _client.DefaultRequestHeaders.Authorization = new("Bearer", token);
+        var entry = await SendAsync(method, $"/v2/default/web/{path}");
+        Assert.Equal((verb, "imagetags", "default"),
+            (entry.Text("verb"), entry.Text("objectRef", "resource"), entry.Text("objectRef", "namespace")));
+        Assert.Equal(decision, entry.Text("annotations", "authorization.k8s.io/decision"));
+        Assert.Equal("registry", entry.Text("annotations", "controlplane.dev/via"));
+    }
+
     [Fact]
     public async Task A_rejected_token_is_logged()
     {
@@ -155,6 +172,7 @@ public sealed class AuditTests : IAsyncDisposable
     {
         _client.Dispose();
         if (_host is not null) await _host.DisposeAsync();
+        _scratch.Dispose();
     }
 
     private static AuditPolicy PolicyOf(string rules) => AuditPolicy.Parse(
@@ -165,8 +183,8 @@ public sealed class AuditTests : IAsyncDisposable
         var audit = new AuditLog(PolicyOf($"{{level: None, users: ['system:apiserver']}}, {rules}"),
             line => _lines.Writer.TryWrite(_isDiskFull ? throw new IOException() : Encoding.UTF8.GetString(line.Span)),
             TimeProvider.System, NullLogger.Instance);
-        _host = await ApiServerHost.StartAsync(
-            ServerFixture.Options() with { Audit = audit }, new LocalStore(), CancellationToken.None);
+        var options = ServerFixture.Options() with { Audit = audit, Images = new(_scratch["registry"]) };
+        _host = await ApiServerHost.StartAsync(options, new LocalStore(), CancellationToken.None);
         await _host.Ready;
         _client.BaseAddress = _host.Addresses[0];
         _client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Agent.Images;
 using ControlPlane.ApiServer.Hosting;
@@ -76,6 +77,10 @@ public sealed class ImageRegistryTests : IAsyncLifetime
         await PushAsync(_admin, "default/web", "1", First);
         await CreatePodAsync("n2", "default/web:1");
         await SendAsync(403, _node, "GET", "default/web/manifests/1");
+        const string Pods = "/api/v1/namespaces/default/pods";
+        Assert.Equal(201, await _admin.CodeAsync("POST", Pods, "metadata: {name: other, annotations: "
+            + "{image: controlplane.internal/default/x}}, spec: {nodeName: n1, containers: [{name: c, image: i}]}"));
+        await SendAsync(403, _node, "GET", "default/web/manifests/1");
         await CreatePodAsync("n1", "default/web:1");
         await SendAsync(200, _node, "GET", "default/web/manifests/1");
         await SendAsync(403, _node, "GET", "kube-system/web/manifests/1");
@@ -120,6 +125,10 @@ public sealed class ImageRegistryTests : IAsyncLifetime
         Assert.Equal(First.Manifest, await _admin.GetByteArrayAsync($"default/a/b/manifests/{First.Digest}", Stop));
         await SendAsync(200, _admin, "GET", "default/a/b/tags/list?n=2", expected: """["V1","_"]""");
         await SendAsync(200, _admin, "GET", "default/a/b/tags/list?n=2&last=_", expected: """["v1"]""");
+        await SendAsync(404, _admin, "GET", "default/a/none/tags/list", expected: "NAME_UNKNOWN");
+        await SendAsync(404, _admin, "GET", $"default/a/b/manifests/{ContentDigest.Of(First.Layers[0])}",
+            expected: "MANIFEST_UNKNOWN");
+        await SendAsync(409, _admin, "DELETE", $"default/a/b/manifests/{First.Digest}", expected: "delete the index");
     }
 
     [Fact]
@@ -155,6 +164,43 @@ public sealed class ImageRegistryTests : IAsyncLifetime
         var done = await SendAsync(201, _admin, "PUT", $"{upload}?digest={ContentDigest.Of([1, 2, 3, 4])}", [4]);
         _admin.DefaultRequestHeaders.Range = new(2, null);
         Assert.Equal([3, 4], await _admin.GetByteArrayAsync(done.Headers.Location, Stop));
+    }
+
+    [Fact]
+    public async Task An_upload_resumes_after_a_lost_connection()
+    {
+        var content = new byte[90 << 10];
+        new Random(1).NextBytes(content);
+        var upload = (await SendAsync(202, _admin, "POST", Uploads)).Headers.Location!.ToString();
+        await SendAsync(202, _admin, "PATCH", upload, content[..1000]);
+        using (var socket = new TcpClient(_admin.BaseAddress!.Host, _admin.BaseAddress.Port))
+        {
+            var stream = socket.GetStream();
+            await stream.WriteAsync(Encoding.ASCII.GetBytes($"PATCH {upload} HTTP/1.1\r\nHost: h\r\nAuthorization: "
+                + $"Bearer {ServerFixture.AdminToken}\r\nExpect: 100-continue\r\nContent-Length: 80000\r\n\r\n"));
+            Assert.Equal("HTTP/1.1 100 Continue", await new StreamReader(stream).ReadLineAsync());
+            await stream.WriteAsync(content.AsMemory(1000, 70_000));
+        }
+
+        var range = (await SendAsync(204, _admin, "GET", upload)).Headers.NonValidated["Range"].ToString();
+        var offset = int.Parse(range["0-".Length..]) + 1;
+        Assert.InRange(offset, 1000, 71_000);
+        await SendAsync(201, _admin, "PUT", $"{upload}?digest={ContentDigest.Of(content)}", content[offset..]);
+    }
+
+    [Fact]
+    public async Task The_daily_scrub_finds_a_corrupt_blob_that_nobody_pulls()
+    {
+        await PushAsync(_admin, "default/web", "1", First);
+        var now = DateTimeOffset.UtcNow;
+        await _host.Images!.Sync.ScrubAsync(now, Stop);
+        File.WriteAllText((await _host.Images.FetchAllAsync(Stop))[0], "corrupt");
+        await _host.Images.Sync.ScrubAsync(now.AddHours(23), Stop);
+        await SendAsync(200, _admin, "GET", "/metrics", expected: "controlplane_registry_missing_blobs 0");
+        await _host.Images.Sync.ScrubAsync(now.AddHours(25), Stop);
+        await SendAsync(200, _admin, "GET", "/metrics", expected: "controlplane_registry_missing_blobs 1");
+        await SendAsync(200, _admin, "GET", "/controlplane/v1/members?blobs=true",
+            expected: "\"lostImages\":\"default/web:1\"");
     }
 
     [Fact]
