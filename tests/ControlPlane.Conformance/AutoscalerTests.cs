@@ -29,7 +29,6 @@ public sealed class AutoscalerTests(DevServer server) : IClassFixture<DevServer>
     }
 
     [SlowFact(budgetSeconds: 240)]
-    [Trait("Suite", "Long")]
     public async Task A_busy_application_gets_more_pods()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);

@@ -60,6 +60,7 @@ public sealed class BackupDrillTests(ITestOutputHelper output) : IAsyncDisposabl
     // Uses fixed ports: .ci/long.d/backups runs it in its own network namespace.
     [SlowFact(budgetSeconds: 400)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "backups")]
     public async Task All_servers_are_restored_from_S3_on_new_addresses_while_pods_keep_running()
     {
         Assert.SkipWhen(Environment.GetEnvironmentVariable("BACKUP_DRILL_ISOLATED") is null, "run .ci/long backups");

@@ -19,8 +19,6 @@ public sealed class CredentialTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     [SlowFact(budgetSeconds: 120)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task A_revoked_administrator_loses_the_api_the_etcd_port_the_dashboard_and_open_streams()
     {
         await using var server = await StartAsync("--etcd-listen", "127.0.0.1:0");
@@ -70,8 +68,6 @@ public sealed class CredentialTests : IDisposable
     }
 
     [SlowFact(budgetSeconds: 120)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task Kubectl_and_the_dashboard_log_in_with_oidc()
     {
         await using var backend = await FakeBackend.StartAsync();

@@ -28,8 +28,6 @@ public sealed class DashboardPageTests(DevServer server) : IClassFixture<DevServ
     ];
 
     [SlowFact(budgetSeconds: 600)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task Every_page_shows_its_facts_as_text_fits_a_phone_and_passes_axe_for_both_kinds_of_user()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);

@@ -14,6 +14,7 @@ public sealed class DatabaseSampleTests
 
     [SlowFact(budgetSeconds: 400)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "plugins")]
     public Task Calls_survive_the_loss_of_the_leader_of_three() => RunAsync(serverCount: 3);
 
     private static async Task RunAsync(int serverCount)

@@ -9,7 +9,6 @@ public sealed class DevRestartTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
     public async Task Stopping_dev_fails_no_job_and_its_pods_run_again_after_the_next_start()
     {
         using var scratch = new Scratch();

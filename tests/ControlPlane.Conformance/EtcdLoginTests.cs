@@ -7,7 +7,6 @@ public sealed class EtcdLoginTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
 
     [SlowFact(budgetSeconds: 120)]
-    [Trait("Suite", "Long")]
     public async Task A_server_logs_in_with_a_role_for_its_prefix_and_again_when_its_token_is_invalid()
     {
         Assert.SkipWhen(EtcdServer.Binary is null, "etcd is not on the PATH");

@@ -14,7 +14,6 @@ public sealed class HeartbeatTests
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(8), Timeout = TimeSpan.FromSeconds(90);
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
     public async Task Nodes_stay_ready_with_old_leases_keep_their_names_and_are_lost_when_their_agent_dies()
     {
         using var scratch = new Scratch();

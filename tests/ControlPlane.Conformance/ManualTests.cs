@@ -26,8 +26,6 @@ public sealed partial class ManualTests
     public Task Imported_files_run_as_the_page_shows() => RunAsync("docs/guides/migrating.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
@@ -42,8 +40,6 @@ public sealed partial class ManualTests
     }
 
     [SlowFact(budgetSeconds: 120)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public Task The_registry_prints_what_the_page_shows()
     {
         Assert.SkipWhen(TestImage.FindBinary("skopeo") is null, "skopeo is not installed");
@@ -54,6 +50,7 @@ public sealed partial class ManualTests
     // It opens a fixed port on the node's address, so .ci/long.d/ingress gives it a network namespace.
     [SlowFact(budgetSeconds: 180)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "ingress")]
     public Task The_ingress_guide_prints_what_the_page_shows() => RunAsync("docs/guides/ingress.md", Kubectl.Newest);
 
     // The first command starts a server, and at most one other ends with an ampersand.

@@ -32,6 +32,7 @@ public sealed class MesosClientTests : IDisposable
 
     [SlowFact(budgetSeconds: 600)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "mesos")]
     public async Task The_Go_client_follows_redirects_and_keeps_its_tasks_when_the_leader_is_killed()
     {
         Assert.SkipUnless(

@@ -8,7 +8,6 @@ namespace ControlPlane.Conformance;
 public sealed class OnEtcdTests
 {
     [SlowFact(budgetSeconds: 240)]
-    [Trait("Suite", "Long")]
     public async Task Jobs_run_on_an_external_etcd_through_its_restart_and_a_leader_crash()
     {
         if (EtcdServer.Binary is null) Assert.Skip("etcd is not on the PATH");

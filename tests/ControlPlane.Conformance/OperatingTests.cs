@@ -9,7 +9,6 @@ namespace ControlPlane.Conformance;
 public sealed class OperatingTests
 {
     [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
     public async Task A_cluster_grows_from_one_to_three_moves_its_leader_is_saved_restored_and_shrinks()
     {
         using var scratch = new Scratch();
@@ -56,7 +55,6 @@ public sealed class OperatingTests
     }
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
     public async Task A_wiped_server_is_rejected_until_re_added_and_a_lost_quorum_is_recovered_by_force()
     {
         using var scratch = new Scratch();

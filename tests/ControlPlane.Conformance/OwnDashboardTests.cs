@@ -9,7 +9,6 @@ public sealed class OwnDashboardTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
     [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
     public async Task Both_samples_resume_after_a_leader_change_and_stop_when_their_token_is_revoked()
     {
         using var scratch = new Scratch();

@@ -15,7 +15,6 @@ public sealed class PluginClusterTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
     public async Task A_plugin_has_its_own_identity_and_admits_and_logs_through_every_server()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 3);
@@ -66,6 +65,7 @@ public sealed class PluginClusterTests : IDisposable
 
     [SlowFact(budgetSeconds: 600)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "plugins")]
     public async Task A_plugin_admits_under_dotnet_run_rolls_back_and_gets_a_new_token()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);
@@ -108,6 +108,7 @@ public sealed class PluginClusterTests : IDisposable
 
     [SlowFact(budgetSeconds: 600)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "plugins")]
     public async Task A_new_project_passes_its_test_and_runs_with_a_NuGet_package()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);
@@ -131,6 +132,7 @@ public sealed class PluginClusterTests : IDisposable
 
     [SlowFact(budgetSeconds: 600)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "plugins")]
     public async Task A_new_framework_passes_its_test_and_renders_every_frame_through_offers()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);

@@ -8,7 +8,6 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
     public async Task A_misbehaving_plugin_does_not_affect_the_server_or_other_plugins()
     {
         await RunAsync(null, "plugin", "new", "website");

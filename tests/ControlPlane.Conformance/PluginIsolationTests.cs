@@ -10,6 +10,7 @@ public sealed class PluginIsolationTests(DevServer server) : IClassFixture<DevSe
 
     [SlowFact(budgetSeconds: 600)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "plugins")]
     public async Task Each_bad_object_is_named_in_an_event_and_the_others_go_on()
     {
         File.Copy(Path.Combine(AppContext.BaseDirectory, "faults.cs"), server.Scratch["faults.cs"]);

@@ -27,7 +27,6 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         """;
 
     [SlowFact(budgetSeconds: 240)]
-    [Trait("Suite", "Long")]
     public async Task Work_of_a_killed_agent_runs_elsewhere_within_25_seconds()
     {
         using var scratch = new Scratch();

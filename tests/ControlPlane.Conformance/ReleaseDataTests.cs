@@ -99,8 +99,9 @@ public sealed class ReleaseDataTests
 
     private static async Task<BinaryProcess> StartServerAsync(Scratch scratch, string data)
     {
-        var server = BinaryProcess.Start(scratch.DirectoryPath, "server", "--name", "s1", "--data", data,
-            "--listen", "127.0.0.1:0", "--node-monitor-grace-period", "1h");
+        string[] keys = File.Exists(scratch["encryption.keys"]) ? ["--encryption-key-file", "encryption.keys"] : [];
+        var server = BinaryProcess.Start(scratch.DirectoryPath, ["server", "--name", "s1", "--data", data,
+            "--listen", "127.0.0.1:0", "--node-monitor-grace-period", "1h", .. keys]);
         await server.WaitForLineAsync($"export KUBECONFIG={scratch[data]}/kubeconfig", Timeout);
         return server;
     }

@@ -8,7 +8,6 @@ public sealed class RestoreDrillTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
     public async Task Nodes_and_watchers_from_before_a_restore_handle_later_changes()
     {
         using var scratch = new Scratch();

@@ -165,8 +165,6 @@ public sealed class RootlessTests : IAsyncLifetime
     }
 
     [SlowFact(budgetSeconds: 120)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task Two_versions_of_a_directory_are_deployed_and_served_at_the_printed_URL()
     {
         BusyBoxImage.Build().Save(_scratch["base.tar"], "busybox");

@@ -9,7 +9,6 @@ using ControlPlane.Harness;
 namespace ControlPlane.Conformance;
 
 /// <summary>Rotates the keys of three real servers and an agent, as docs/operations/keys.md describes it.</summary>
-[Trait("Suite", "Long")]
 public sealed class RotationDrillTests : IDisposable
 {
     private const string Password = "correct-horse-battery-staple-1";
@@ -123,6 +122,8 @@ public sealed class RotationDrillTests : IDisposable
     }
 
     [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "rotation")]
     public async Task A_server_and_an_agent_that_were_down_come_back()
     {
         await using var servers = await StartAsync();
@@ -170,6 +171,8 @@ public sealed class RotationDrillTests : IDisposable
     }
 
     [SlowFact(budgetSeconds: 200)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "rotation")]
     public async Task Servers_on_an_external_etcd_rotate_and_revoke_but_do_not_encrypt()
     {
         await using var servers = await StartAsync(onEtcd: true);
@@ -187,6 +190,8 @@ public sealed class RotationDrillTests : IDisposable
     }
 
     [SlowFact(budgetSeconds: 300)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "rotation")]
     public async Task Ingress_serves_throughout_a_rotation_and_a_new_image_is_pulled_and_routed_after_it()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can run images");

@@ -5,8 +5,6 @@ namespace ControlPlane.Conformance;
 public sealed class WorkflowGraphTests(DevServer server) : IClassFixture<DevServer>
 {
     [SlowFact(budgetSeconds: 180)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task The_graph_follows_a_run_and_leads_to_the_log_of_each_step()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);

@@ -22,8 +22,6 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task No_request_fails_across_good_and_broken_versions_and_the_loss_of_the_leader()
     {
         _pool.ServerCount = 3;
@@ -70,6 +68,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
 
     [SlowFact(budgetSeconds: 300)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "registry")]
     public async Task On_containerd_every_kind_of_failure_is_explained_and_keeps_the_running_version()
     {
         Assert.SkipWhen(TestImage.FindBinary("containerd") is null, "containerd is not installed");

@@ -47,7 +47,7 @@ public sealed class ImageDurabilityTests : IDisposable
         // With every copy gone, the doctor names the image.
         foreach (var name in (string[])["s3", "s4"]) Directory.Delete($"{group.Data(name)}/registry/blobs", true);
         await Eventually.BecomesAsync(() => DoctorAsync(group, "s3"),
-            report => report.Contains("no reachable server has 3 blobs of default/web:1"), Deadline);
+            report => report.Contains("no reachable server has 4 blobs of default/web:1"), Deadline);
     }
 
     [SlowFact(budgetSeconds: 300)]

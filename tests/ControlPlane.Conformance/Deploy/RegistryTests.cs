@@ -4,6 +4,7 @@ using ControlPlane.Tests.Agent.Images;
 namespace ControlPlane.Conformance.Deploy;
 
 [Trait("Suite", "Long")]
+[Trait("Part", "registry")]
 public sealed class RegistryTests : IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);

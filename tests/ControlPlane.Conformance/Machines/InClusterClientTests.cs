@@ -34,6 +34,7 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
 
     [SlowFact(budgetSeconds: 1200)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "in-cluster-clients")]
     public async Task Kube_scheduler_and_Prometheus_keep_working_after_their_first_tokens_expire()
     {
         string[] binaries = [KubernetesTools.Require("kube-scheduler"), KubernetesTools.Require("prometheus")];
@@ -77,6 +78,7 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
 
     [SlowFact(budgetSeconds: 400)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "in-cluster-clients")]
     public async Task A_container_under_containerd_authenticates_with_its_default_token()
     {
         Assert.SkipUnless(TestImage.FindBinary("containerd") is not null && File.Exists("/usr/lib/cni/ptp"),

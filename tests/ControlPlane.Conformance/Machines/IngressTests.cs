@@ -36,8 +36,6 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public async Task An_ingress_and_a_load_balancer_reach_pods_on_another_host()
     {
         await _pool.StartAsync("usual", "usual");

@@ -22,12 +22,11 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
     }
 
     [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "features")]
     public Task Connections_match_the_model_under_random_policies() => RunAsync("usual", seed: 1, rounds: 15);
 
     [SlowFact(budgetSeconds: 600)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "runtimes")]
     public Task Connections_match_the_model_with_containerd_too() => RunAsync("containerd", seed: 2, rounds: 60);
 
     private async Task RunAsync(string secondHost, int seed, int rounds)

@@ -124,6 +124,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
     [SlowFact(budgetSeconds: 400)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "rolling-update")]
     public async Task A_rolling_update_with_custom_CIDRs_drops_no_requests()
     {
         // Each host gets a different one of the two pod ranges, and the first host has a firewall.

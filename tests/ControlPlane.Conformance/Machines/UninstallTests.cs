@@ -22,7 +22,6 @@ public sealed class UninstallTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
     public async Task Uninstall_leaves_only_the_data_and_deletes_that_on_request()
     {
         await _pool.StartAsync("installed", "usual");

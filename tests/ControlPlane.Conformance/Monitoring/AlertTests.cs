@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Architecture;
 
@@ -22,7 +23,6 @@ public sealed class AlertTests : IAsyncDisposable
     private bool _isMounted;
 
     [SlowFact(budgetSeconds: 600)]
-    [Trait("Suite", "Long")]
     public async Task Each_fault_fires_its_alert_and_the_doctor_names_it()
     {
         var program = Path.Combine(Environment.GetEnvironmentVariable("KUBE_BIN") ?? "", "prometheus");
@@ -44,6 +44,11 @@ public sealed class AlertTests : IAsyncDisposable
         await WaitForAsync("absent(ALERTS{severity='critical'})");
         Assert.Contains("ok      backup", await ShellAsync("$CP doctor"));
         Assert.DoesNotContain("forbidden", prometheus.Output);
+
+        // The disk of s2 is too small for the registry.
+        BusyBoxImage.Build().Save(_scratch["base.tar"], "web:1");
+        await ShellAsync("$CP image push base.tar");
+        await FiresAsync("ImageBlobsMissing", "error   images: server s2 lacks 4 image blobs");
 
         await ShellAsync("mv backups gone; touch backups");
         await FiresAsync("BackupStale", "error   backup: the last backup is");

@@ -8,6 +8,7 @@ namespace ControlPlane.Conformance.Tenants;
 /// running while the jobs take turns.
 /// </summary>
 [Trait("Suite", "Long")]
+[Trait("Part", "tenants")]
 public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
     : IClassFixture<TenantCluster>, IAsyncDisposable
 {

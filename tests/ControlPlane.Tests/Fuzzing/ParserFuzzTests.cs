@@ -16,6 +16,7 @@ public sealed class ParserFuzzTests
 
     [Theory(Explicit = true)]
     [Trait("Suite", "Long")]
+    [Trait("Part", "fuzz")]
     [MemberData(nameof(Parsers))]
     public void None_of_many_inputs_crashes_or_hangs_a_parser(string parser) =>
         Fuzz(parser, int.Parse(Environment.GetEnvironmentVariable("FUZZ_INPUTS") ?? "300000"));

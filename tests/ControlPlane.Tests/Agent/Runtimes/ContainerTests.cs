@@ -21,6 +21,7 @@ public sealed class BuiltInContainerTests() : ContainerTests(AgentRuntime.Images
 
 [Collection(ImageSupport.OneAtATime)]
 [Trait("Suite", "Long")]
+[Trait("Part", "runtimes")]
 public sealed class ContainerdContainerTests() : ContainerTests(AgentRuntime.Oci);
 
 [Trait("Speed", "Slow")]

@@ -15,6 +15,7 @@ public sealed class ContainerdDebianProgramTests() : DebianProgramTests(AgentRun
 /// <summary>Runs this host's Debian packages as containers, as a non-root user with a read-only root.</summary>
 [Trait("Speed", "Slow")]
 [Trait("Suite", "Long")]
+[Trait("Part", "runtimes")]
 public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(runtime)
 {
     private const string Hardened = "securityContext: {runAsUser: 101, runAsNonRoot: true, "

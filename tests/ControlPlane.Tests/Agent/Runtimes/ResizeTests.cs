@@ -12,6 +12,7 @@ public sealed class BuiltInResizeTests() : ResizeTests(AgentRuntime.Images);
 
 [Collection(ImageSupport.OneAtATime)]
 [Trait("Suite", "Long")]
+[Trait("Part", "runtimes")]
 public sealed class ContainerdResizeTests() : ResizeTests(AgentRuntime.Oci);
 
 [Trait("Speed", "Slow")]

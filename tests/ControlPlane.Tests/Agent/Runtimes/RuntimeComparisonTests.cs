@@ -9,6 +9,7 @@ namespace ControlPlane.Tests.Agent.Runtimes;
 [Collection(ImageSupport.OneAtATime)]
 [Trait("Speed", "Slow")]
 [Trait("Suite", "Long")]
+[Trait("Part", "runtimes")]
 public sealed class RuntimeComparisonTests
 {
     // Prints one fact per line. Omits addresses, sizes, times and host paths.

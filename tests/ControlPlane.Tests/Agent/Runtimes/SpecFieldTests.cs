@@ -18,6 +18,7 @@ public sealed class BuiltInSpecFieldTests() : SpecFieldTests(AgentRuntime.Images
 
 [Collection(ImageSupport.OneAtATime)]
 [Trait("Suite", "Long")]
+[Trait("Part", "runtimes")]
 public sealed class ContainerdSpecFieldTests() : SpecFieldTests(AgentRuntime.Oci);
 
 /// <summary>Tests how ordinary pod spec fields appear inside a container.</summary>

@@ -13,6 +13,7 @@ public sealed class BuiltInVolumeTests() : VolumeTests(AgentRuntime.Images);
 
 [Collection(ImageSupport.OneAtATime)]
 [Trait("Suite", "Long")]
+[Trait("Part", "runtimes")]
 public sealed class ContainerdVolumeTests() : VolumeTests(AgentRuntime.Oci);
 
 [Trait("Speed", "Slow")]

@@ -93,6 +93,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
     [Theory(Explicit = true)]
     [Trait("Speed", "Slow")]
     [Trait("Suite", "Long")]
+    [Trait("Part", "generated-objects")]
     [MemberData(nameof(StoredKinds))]
     public Task No_object_causes_an_exception_whichever_field_varies(string kind) => RunAsync(kind, int.MaxValue);
 

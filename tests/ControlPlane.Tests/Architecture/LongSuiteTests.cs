@@ -1,0 +1,53 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Tests.Architecture;
+
+/// <summary>Checks that <c>.ci/long</c> runs every test that <c>.ci/run</c> leaves out.</summary>
+public sealed class LongSuiteTests
+{
+    private static readonly Dictionary<string, string> Parts =
+        Repository.Files(".ci/long.d", "").ToDictionary(path => Path.GetFileName(path), Repository.Read);
+
+    [Fact]
+    public void Every_long_test_belongs_to_a_part_that_selects_it()
+    {
+        var marked = (
+            from path in Repository.Files("tests", ".cs")
+            from mark in Regex.Matches(
+                Repository.Read(path), @"Trait\(""Suite"", ""Long""\)\](\s*\[Trait\(""Part"", ""(?<part>.+?)""\))?")
+            select (Path: path, Part: mark.Groups["part"].Value)).ToList();
+        Assert.DoesNotContain(
+            marked, test => Parts.GetValueOrDefault(test.Part)?.Contains($"-trait Part={test.Part} ") != true);
+
+        // A selection without tests would pass.
+        Assert.Equal(Parts.Where(part => part.Value.Contains("-trait Part=")).Select(part => part.Key).Order(),
+            marked.Select(test => test.Part).Distinct().Order());
+    }
+
+    [Fact]
+    public void Every_part_covers_paths_that_exist() => Assert.All(Parts, part =>
+    {
+        var paths = Regex.Matches(part.Value, "(?m)^# covers: (.+)$").SelectMany(line => line.Groups[1].Value.Split());
+        Assert.NotEmpty(paths);
+        Assert.DoesNotContain(paths, path => !Path.Exists(Path.Combine(Repository.Root, path)));
+    });
+
+    [Fact]
+    public async Task A_change_selects_the_parts_that_cover_it()
+    {
+        using var scratch = new Scratch();
+        var result = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null, ["-ec", """
+            git init -q; mkdir -p .ci/long.d src/a src/ab src/c tests; cp "$0" .ci/long
+            for part in a ab c d; do echo "# covers: src/$part" >.ci/long.d/$part; done
+            touch src/a/file src/ab/file; printf 'Trait("%s", "d")\n' Part >tests/file
+            git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm first
+            .ci/long --changed HEAD
+            echo changed >src/a/file; .ci/long --list --changed HEAD
+            touch src/c/new; echo >>tests/file; .ci/long --list --changed HEAD
+            .ci/long --changed nothing
+            """, Path.Combine(Repository.Root, ".ci/long")]);
+        Assert.Equal("0 passed, 0 failed\na\na c d", result.Output.Trim());
+        Assert.Contains("\"nothing\" is not a commit", result.Error);
+    }
+}
