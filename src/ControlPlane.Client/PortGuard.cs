@@ -13,13 +13,34 @@ public sealed class PortGuard(TimeProvider time)
 
     private readonly Dictionary<(IPEndPoint, SocketType), long> _lastInUse = [];
 
+    /// <summary>
+    /// Binds a socket as a listener does. .NET sets <c>SO_REUSEADDR</c> only if the protocol is given as TCP, and
+    /// without it connections in TIME_WAIT would count as another process.
+    /// </summary>
+    /// <exception cref="SocketException">The address cannot be used.</exception>
+    public static Socket Bind(IPEndPoint endpoint, SocketType type)
+    {
+        var socket = new Socket(
+            endpoint.AddressFamily, type, type == SocketType.Stream ? ProtocolType.Tcp : ProtocolType.Udp);
+        try
+        {
+            if (endpoint.Address.Equals(IPAddress.IPv6Any)) socket.DualMode = true;
+            socket.Bind(endpoint);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
     /// <summary>Returns why a port cannot be taken now, or null. Call it every few seconds while waiting.</summary>
     public string? Check(IPEndPoint endpoint, SocketType type)
     {
         try
         {
-            using var trial = new Socket(endpoint.AddressFamily, type, ProtocolType.Unspecified);
-            trial.Bind(endpoint);
+            Bind(endpoint, type).Dispose();
         }
         catch (SocketException error) when (error.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {

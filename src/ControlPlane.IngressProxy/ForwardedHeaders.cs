@@ -1,38 +1,58 @@
 using System.Globalization;
+using System.Net;
+using ControlPlane.Api.Kinds.Ingresses;
 using Microsoft.AspNetCore.Http;
-using Yarp.ReverseProxy.Forwarder;
 
 namespace ControlPlane.IngressProxy;
 
-/// <summary>Tells the pod about the client. Replaces any such headers from the client, who could forge them.</summary>
-internal sealed class ForwardedHeaders : HttpTransformer
+/// <summary>Tells the pod about the client. Only a trusted proxy's own such headers are kept.</summary>
+internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted)
 {
-    public override async ValueTask TransformRequestAsync(HttpContext httpContext, HttpRequestMessage proxyRequest,
-        string destinationPrefix, CancellationToken cancellationToken)
+    public static ForwardedHeaders Of(IEnumerable<IngressClassView> classes) => new(
+    [
+        .. classes.Where(one => one.IsBuiltIn).SelectMany(one => one.TrustedProxies)
+            .Select(text => IPNetwork.TryParse(text, out var range) ? range : (IPNetwork?)null).OfType<IPNetwork>(),
+    ]);
+
+    public void AddTo(HeaderList headers, HttpContext context)
     {
-        await base.TransformRequestAsync(httpContext, proxyRequest, destinationPrefix, cancellationToken);
-        var (request, headers) = (httpContext.Request, proxyRequest.Headers);
-        foreach (var (name, _) in request.Headers)
+        var peer = Unmapped(context.Connection.RemoteIpAddress!);
+        var (client, chain) = (peer, peer.ToString());
+        var port = context.Connection.LocalPort.ToString(CultureInfo.InvariantCulture);
+        var isTrusted = IsTrusted(peer);
+        if (isTrusted)
         {
-            if (IsReserved(name) && headers.NonValidated.Contains(name)) headers.Remove(name);
+            // Each proxy appends its peer, so everything left of the first untrusted address may be forged.
+            var hops = headers.Elements("X-Forwarded-For");
+            for (var i = hops.Length - 1; i >= 0 && IsTrusted(client) && IPEndPoint.TryParse(hops[i], out var hop); i--)
+            {
+                client = Unmapped(hop.Address);
+            }
+
+            chain = string.Join(", ", [.. hops, chain]);
+            headers.Remove("X-Forwarded-For");
+            headers.Remove("X-Real-IP");
+            if (headers.Get("X-Forwarded-Proto") is { } scheme) port = HeaderList.Same(scheme, "https") ? "443" : "80";
         }
 
-        var address = httpContext.Connection.RemoteIpAddress!;
-        var client = (address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address).ToString();
-        headers.TryAddWithoutValidation("X-Forwarded-For", client);
-        headers.TryAddWithoutValidation("X-Real-IP", client);
-        headers.TryAddWithoutValidation("X-Forwarded-Proto", request.Scheme);
-        headers.TryAddWithoutValidation("X-Forwarded-Host", request.Headers.Host.ToString());
-        headers.TryAddWithoutValidation(
-            "X-Forwarded-Port", httpContext.Connection.LocalPort.ToString(CultureInfo.InvariantCulture));
+        // CGI and WSGI applications cannot tell an underscore from a hyphen.
+        headers.RemoveAll(line => IsReserved(line.Name.Replace('_', '-')) && (!isTrusted || line.Name.Contains('_')));
+        headers.Add(("X-Forwarded-For", chain));
+        headers.Add(("X-Real-IP", client.ToString()));
+        Default("X-Forwarded-Proto", context.Request.Scheme);
+        Default("X-Forwarded-Host", context.Request.Headers.Host.ToString());
+        Default("X-Forwarded-Port", port);
+
+        void Default(string name, string value)
+        {
+            if (!isTrusted || headers.Get(name) is null) headers.Add((name, value));
+        }
     }
 
-    // CGI and WSGI applications cannot tell an underscore from a hyphen.
-    private static bool IsReserved(string name)
-    {
-        name = name.Replace('_', '-');
-        return name.StartsWith("X-Forwarded-", StringComparison.OrdinalIgnoreCase)
-            || name.Equals("Forwarded", StringComparison.OrdinalIgnoreCase)
-            || name.Equals("X-Real-IP", StringComparison.OrdinalIgnoreCase);
-    }
+    private bool IsTrusted(IPAddress address) => trusted.Any(range => range.Contains(address));
+
+    private static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+
+    private static bool IsReserved(string name) => name.StartsWith("X-Forwarded-", StringComparison.OrdinalIgnoreCase)
+        || HeaderList.Same(name, "Forwarded") || HeaderList.Same(name, "X-Real-IP");
 }

@@ -1,17 +1,15 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using ControlPlane.Client.Http;
+using ControlPlane.Api.Kinds.Ingresses;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Yarp.ReverseProxy.Forwarder;
 
 namespace ControlPlane.IngressProxy;
 
-/// <summary>Forwards requests to pods with YARP, and retries on another pod where that is safe.</summary>
-internal sealed class IngressForwarder : IDisposable
+/// <summary>Routes requests to pods, and retries on another pod where that is safe.</summary>
+internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDisposable
 {
     // Also bounds the number of pods that one request can crash.
     private const int AttemptsMax = 4;
@@ -20,61 +18,60 @@ internal sealed class IngressForwarder : IDisposable
     private const int PausesMax = 20;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
-    // Allows one retransmission of the SYN.
-    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
-
-    private static readonly ForwarderRequestConfig Http1 = new()
-    {
-        Version = HttpVersion.Version11,
-        VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        ActivityTimeout = TimeSpan.FromMinutes(10),
-    };
-
-    private static readonly ForwarderRequestConfig Http2 = Http1 with { Version = HttpVersion.Version20 };
-
-    private readonly ServiceProvider _services =
-        new ServiceCollection().AddLogging().AddHttpForwarder().BuildServiceProvider();
-
-    private readonly HttpMessageInvoker _client = new(new SocketsHttpHandler
-    {
-        UseProxy = false,
-        UseCookies = false,
-        AllowAutoRedirect = false,
-        ActivityHeadersPropagator = null,
-        EnableMultipleHttp2Connections = true,
-        ConnectCallback = ConnectAsync,
-        RequestHeaderEncodingSelector = (_, _) => Encoding.UTF8,
-        SslOptions = ClientTls.TrustingSystemRoots(),
-    });
-
-    private readonly ForwardedHeaders _headers = new();
-    private readonly IHttpForwarder _yarp;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private readonly UpstreamConnectionPool _pool = new(time);
+    private readonly Http2Forwarder _http2 = new();
     private long _loggedAt;
 
-    public IngressForwarder(TimeProvider time, ILogger logger) =>
-        (_yarp, _time, _logger) = (_services.GetRequiredService<IHttpForwarder>(), time, logger);
-
     /// <summary>The current routing table. Requests in flight are not affected when it is replaced.</summary>
-    public IngressRoutes Routes { get; set; } = new([], [], []);
+    public IngressRoutes Routes { get; set; } = new(IngressClaims.ByAge([]), [], []);
+
+    public ForwardedHeaders Forwarded { get; set; } = new([]);
 
     public async Task HandleAsync(HttpContext context)
     {
+        try
+        {
+            await RouteAsync(context, new(context, Forwarded));
+        }
+        catch (BadHttpRequestException bad)
+        {
+            await RespondAsync(context, bad.StatusCode, bad.Message);
+        }
+        catch (OperationCanceledException canceled)
+        {
+            var isGone = canceled is ConnectionAbortedException || context.RequestAborted.IsCancellationRequested;
+            if (isGone) context.Abort();
+            else await RespondAsync(context, 504, $"no data moved for {ProxyLimits.IdleTimeout.TotalMinutes} minutes");
+        }
+    }
+
+    public void Dispose()
+    {
+        _pool.Dispose();
+        _http2.Dispose();
+    }
+
+    private async Task RouteAsync(HttpContext context, ProxiedRequest request)
+    {
         // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.
-        var (host, path) = (new HostString(context.Request.Headers.Host.ToString()).Host, context.Request.Path.Value);
-        List<string>? failed = null;
+        var host = new HostString(context.Request.Headers.Host.ToString()).Host;
+        List<IPEndPoint>? failed = null;
         for (var pauses = 0; pauses < PausesMax && failed is not { Count: AttemptsMax };)
         {
-            var upstream = Routes.Match(host, path ?? "");
+            var upstream = Routes.Match(host, request.Target);
             if (upstream?.Next(failed) is { } endpoint)
             {
-                var config = upstream.IsHttp2 || IsGrpc(context.Request) ? Http2 : Http1;
-                var error = await _yarp.SendAsync(context, endpoint, _client, config, _headers);
-                if (error != ForwarderError.Request) return;
-                var cause = context.GetForwarderErrorFeature()?.Exception;
-                Log(endpoint, cause);
-                if (context.Response.HasStarted || !CanRetry(context, cause)) return;
+                var error = await (upstream.IsHttp2 || IsGrpc(context.Request)
+                    ? _http2.SendAsync(context, request, endpoint) : SendHttp1Async(context, request, endpoint));
+                if (error is null) return;
+                Log(endpoint, error);
+                if (context.Response.HasStarted || !CanRetry(request, error))
+                {
+                    await RespondAsync(context, 502, error is InvalidDataException
+                        ? error.Message : "the pod closed the connection without a response");
+                    return;
+                }
+
                 context.Response.Clear();
                 (failed ??= []).Add(endpoint);
             }
@@ -87,57 +84,77 @@ internal sealed class IngressForwarder : IDisposable
             else
             {
                 pauses++;
-                await Task.Delay(Pause, _time, context.RequestAborted);
+                await Task.Delay(Pause, time, context.RequestAborted);
             }
         }
 
         await RespondAsync(context, 502, "the pods of the Service do not respond");
     }
 
-    public void Dispose()
+    /// <returns>The pod's error, or null if its response was relayed.</returns>
+    private async Task<Exception?> SendHttp1Async(HttpContext context, ProxiedRequest request, IPEndPoint endpoint)
     {
-        _client.Dispose();
-        _services.Dispose();
+        for (var pod = _pool.Acquire(endpoint, request.CanBeReplayed); ; pod = null)
+        {
+            try
+            {
+                pod ??= new(await UpstreamConnection.ConnectAsync(endpoint, context.RequestAborted));
+            }
+            catch (HttpRequestException refused)
+            {
+                return refused;
+            }
+
+            using var exchange = new Http1Exchange(context, request, pod, time);
+            var isReusable = false;
+            try
+            {
+                isReusable = await exchange.RunAsync();
+                return null;
+            }
+            catch (Exception error) when (error is SocketException or InvalidDataException
+                or (IOException and not BadHttpRequestException))
+            {
+                // If the pod has only closed an idle connection, it gets a new one.
+                if (pod.IdleSince is null || exchange.HasResponse || !CanRetry(request, error)) return error;
+            }
+            finally
+            {
+                if (isReusable) _pool.Release(endpoint, pod);
+                else pod.Dispose();
+            }
+        }
     }
 
     // Without a connection, nothing was sent. Otherwise the pod may have acted, and the body cannot be read again.
-    private static bool CanRetry(HttpContext context, Exception? cause) =>
-        cause is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
-        || context.Request.Method is "GET" or "HEAD" or "OPTIONS"
-            && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: false };
+    private static bool CanRetry(ProxiedRequest request, Exception error) =>
+        error is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
+        || request.CanBeReplayed && error is not InvalidDataException && !request.InputClosed.IsCancellationRequested;
 
     private static bool IsGrpc(HttpRequest request) => request.ContentType is { } type
         && (type == "application/grpc" || type.StartsWith("application/grpc+", StringComparison.Ordinal));
 
     private static Task RespondAsync(HttpContext context, int status, string message)
     {
-        (context.Response.StatusCode, context.Response.ContentType) = (status, "text/plain");
-        return context.Response.WriteAsync($"{status}: {message}\n");
-    }
+        if (context.Response.HasStarted)
+        {
+            // Only a broken connection tells the client that the response is incomplete.
+            context.Abort();
+            return Task.CompletedTask;
+        }
 
-    // Unlike SocketsHttpHandler.ConnectTimeout, this reports a timeout as a connection error.
-    private static async ValueTask<Stream> ConnectAsync(
-        SocketsHttpConnectionContext context, CancellationToken cancellationToken)
-    {
-        var target = new IPEndPoint(IPAddress.Parse(context.DnsEndPoint.Host), context.DnsEndPoint.Port);
-        var socket = new Socket(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(target).WaitAsync(ConnectTimeout, cancellationToken);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        var (response, body) = (context.Response, Encoding.UTF8.GetBytes($"{status}: {message}\n"));
+        response.Clear();
+        (response.StatusCode, response.ContentType, response.ContentLength) = (status, "text/plain", body.Length);
+        response.Headers.Server = PodResponse.ServerName;
+        return response.Body.WriteAsync(body).AsTask();
     }
 
     // About one line per second, however many requests fail.
-    private void Log(string endpoint, Exception? cause)
+    private void Log(IPEndPoint endpoint, Exception cause)
     {
-        if (_time.GetElapsedTime(_loggedAt) < TimeSpan.FromSeconds(1)) return;
-        _loggedAt = _time.GetTimestamp();
-        _logger.LogWarning("a request to {Endpoint} failed: {Reason}", endpoint, cause?.GetBaseException().Message);
+        if (time.GetElapsedTime(_loggedAt) < TimeSpan.FromSeconds(1)) return;
+        _loggedAt = time.GetTimestamp();
+        logger.LogWarning("a request to {Endpoint} failed: {Reason}", endpoint, cause.GetBaseException().Message);
     }
 }

@@ -2,34 +2,50 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using System.Text;
 using ControlPlane.Client;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 
 namespace ControlPlane.IngressProxy;
 
-/// <summary>One port of the proxy, which can move to another address. Not thread-safe.</summary>
+/// <summary>One port of the proxy, whose address can change. Only <see cref="Share"/> is thread-safe.</summary>
 /// <param name="certificateFor">Selects the certificate for an SNI name. Null for plain HTTP.</param>
 internal sealed class IngressListener(
     RequestDelegate handler, Func<string, SslStreamCertificateContext?>? certificateFor, TimeProvider time)
     : IAsyncDisposable
 {
-    // The time for which requests in flight may continue after the port has closed.
+    // The time for which requests in flight may continue after the port has closed. Short, since a DaemonSet replaces a
+    // deleted pod only after it has exited.
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(10);
 
+    // After a handover, the time for which a connection without a request stays open. One may be on its way.
+    private static readonly TimeSpan IdleGracePeriod = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
     private readonly PortGuard _guard = new(time);
-    private WebApplication? _server;
+    private volatile Running? _running;
+    private volatile bool _isDraining;
     private IPEndPoint? _requested;
+    private int _connectionCount;
+
+    /// <summary>Gets the listening socket of another proxy for a key of <see cref="Share"/>, or null.</summary>
+    public Func<string, IPEndPoint, CancellationToken, Task<Socket?>>? Inherit { get; init; }
 
     /// <summary>The address with the actual port, or the requested one while <see cref="Error"/> is set.</summary>
     public IPEndPoint Address { get; private set; } = new(IPAddress.Any, 0);
 
-    /// <summary>The reason why the port is not open, or null.</summary>
+    /// <summary>The reason why the requested port is not open, or null.</summary>
     public string? Error { get; private set; }
+
+    public bool IsListening => _running is not null;
 
     /// <summary>Listens on an address unless it already does. A failure is reported in <see cref="Error"/>.</summary>
     /// <param name="address"><c>IP:PORT</c>, or only a port for all IPv4 addresses.</param>
@@ -43,65 +59,108 @@ internal sealed class IngressListener(
         }
 
         Error = null;
-        if (_server is not null && requested.Equals(_requested)) return;
+        var isNew = !requested.Equals(_requested);
+        if (IsListening && !isNew) return;
         await DisposeAsync();
         Address = _requested = requested;
-        if ((Error = _guard.Check(requested, SocketType.Stream)) is not null) return;
-        _server = Build(requested);
+        var key = $"{(certificateFor is null ? "http" : "https")}://{requested}";
+        var socket = isNew && Inherit is not null ? await Inherit(key, requested, cancellationToken) : null;
+        if (socket is null && (Error = _guard.Check(requested, SocketType.Stream)) is not null) return;
         try
         {
-            await _server.StartAsync(cancellationToken);
-            Address = new(requested.Address, new Uri(_server.Urls.Single()).Port);
+            socket ??= SharedListener.Listen(requested);
         }
-        catch (Exception error) when (error is IOException or SocketException)
+        catch (SocketException error)
         {
             Error = $"cannot listen on {requested}: {error.Message}";
-            await DisposeAsync();
+            return;
         }
+
+        var transport = new SharedListener(socket, time);
+        (Address, _isDraining) = ((IPEndPoint)transport.EndPoint, false);
+        _running = new(key, transport, Build(transport));
+        await _running.Server.StartAsync(CancellationToken.None);
+    }
+
+    /// <summary>Calls the action with the listening socket if it has this protocol and requested address.</summary>
+    public void Share(string key, Action<Socket> action)
+    {
+        if (_running is { } running && running.Key == key) running.Transport.Share(action);
+    }
+
+    /// <summary>Leaves the port to a successor, and waits without a limit for the open requests to finish.</summary>
+    public async Task DrainAsync()
+    {
+        if (_running is not { } running) return;
+        _isDraining = true;
+        await running.Transport.UnbindAsync();
+        var started = time.GetTimestamp();
+        do await Task.Delay(PollInterval, time);
+        while (Volatile.Read(ref _connectionCount) > 0 && time.GetElapsedTime(started) < IdleGracePeriod);
+        await running.Server.StopAsync();
     }
 
     public async ValueTask DisposeAsync()
     {
-        if (_server is null) return;
+        if (_running is not { } running) return;
+        _running = null;
         using var timeout = new CancellationTokenSource(DrainTimeout, time);
-        await _server.StopAsync(timeout.Token);
-        await _server.DisposeAsync();
-        _server = null;
+        await running.Server.StopAsync(timeout.Token);
+        await running.Server.DisposeAsync();
     }
 
     private static IPEndPoint? Parse(string address) =>
         ushort.TryParse(address.TrimStart(':'), out var port) ? new(IPAddress.Any, port)
         : IPEndPoint.TryParse(address, out var parsed) && address.EndsWith($":{parsed.Port}") ? parsed : null;
 
-    private WebApplication Build(IPEndPoint address)
+    private WebApplication Build(SharedListener transport)
     {
         var builder = WebApplication.CreateEmptyBuilder(new() { ContentRootPath = "/" });
-        builder.WebHost.UseKestrelCore().UseSockets(sockets =>
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
-            // The handler never blocks, so it can run on the thread that completed the I/O.
-            sockets.UnsafePreferInlineScheduling = true;
-            sockets.WaitForDataBeforeAllocatingBuffer = false;
-        }).ConfigureKestrel(kestrel =>
-        {
-            kestrel.AddServerHeader = false;
-            kestrel.Limits.MaxRequestBodySize = null;
-            kestrel.ResponseHeaderEncodingSelector = name => name == "Location" ? Encoding.UTF8 : Encoding.Latin1;
-            kestrel.Listen(address, options =>
-            {
-                options.Protocols = certificateFor is null ? HttpProtocols.Http1 : HttpProtocols.Http1AndHttp2;
-                if (certificateFor is null) return;
-                options.UseHttps(new TlsHandshakeCallbackOptions
-                {
-                    OnConnection = hello => ValueTask.FromResult(new SslServerAuthenticationOptions
-                    {
-                        ServerCertificateContext = certificateFor(hello.ClientHelloInfo.ServerName ?? "")
-                            ?? throw new AuthenticationException("no Ingress has a certificate for this name"),
-                    }),
-                });
-            });
+            ProxyLimits.Apply(kestrel);
+            kestrel.Listen(transport.EndPoint, Configure);
         });
+        builder.Services.RemoveAll<IConnectionListenerFactory>().AddSingleton<IConnectionListenerFactory>(transport);
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
         var server = builder.Build();
-        server.Run(handler);
+        server.Run(context => context.Features.Get<Http1Client>()?.HandleAsync(context, handler) ?? handler(context));
         return server;
     }
+
+    private void Configure(ListenOptions options)
+    {
+        options.Protocols = certificateFor is null ? HttpProtocols.Http1 : HttpProtocols.Http1AndHttp2;
+        options.Use(next => async connection =>
+        {
+            Interlocked.Increment(ref _connectionCount);
+            try
+            {
+                await next(connection);
+            }
+            finally
+            {
+                Interlocked.Decrement(ref _connectionCount);
+            }
+        });
+        if (certificateFor is not null)
+        {
+            options.UseHttps(new TlsHandshakeCallbackOptions
+            {
+                HandshakeTimeout = ProxyLimits.HandshakeTimeout,
+                OnConnection = hello => ValueTask.FromResult(new SslServerAuthenticationOptions
+                {
+                    ServerCertificateContext = certificateFor(hello.ClientHelloInfo.ServerName ?? "")
+                        ?? throw new AuthenticationException("no Ingress has a certificate for this name"),
+                }),
+            });
+        }
+
+        options.Use(next => connection =>
+            connection.Features.Get<ISslStreamFeature>()?.SslStream.NegotiatedApplicationProtocol
+                == SslApplicationProtocol.Http2
+                ? next(connection) : Http1Client.ServeAsync(connection, next, () => _isDraining));
+    }
+
+    private sealed record Running(string Key, SharedListener Transport, WebApplication Server);
 }

@@ -1,8 +1,11 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
@@ -28,12 +31,16 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     // If the only known server is dead, exit: the agent passes a live one at the restart.
     private static readonly TimeSpan FirstSyncTimeout = TimeSpan.FromSeconds(30);
 
+    // The watch of a Secret that the proxy may not read never syncs.
+    private static readonly TimeSpan SecretSyncTimeout = TimeSpan.FromSeconds(3);
+
     private readonly ProxyPod _pod;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly IngressForwarder _forwarder;
     private readonly IngressCertificates _certificates;
     private readonly IngressListener _http, _https;
+    private PortHandover? _handover;
     private List<Uri>? _servers;
     private (string Http, string Https) _reported;
 
@@ -42,8 +49,11 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         (_pod, _time, _logger) = (pod, time, logger);
         _forwarder = new(time, logger);
         _certificates = new(logger);
-        _http = new(_forwarder.HandleAsync, null, time);
-        _https = new(_forwarder.HandleAsync, name => _certificates.Find(_forwarder.Routes.SecretsFor(name)), time);
+        _http = new(_forwarder.HandleAsync, null, time) { Inherit = InheritAsync };
+        _https = new(_forwarder.HandleAsync, name => _certificates.Find(_forwarder.Routes.SecretsFor(name)), time)
+        {
+            Inherit = InheritAsync,
+        };
     }
 
     /// <summary>Serves until canceled.</summary>
@@ -66,6 +76,13 @@ internal sealed class IngressProxyHost : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        if (_handover is not null) await _handover.DisposeAsync();
+        if (_handover is { HasPeer: true })
+        {
+            _logger.LogInformation("another proxy has the ports; finishing the open requests");
+            await Task.WhenAll(_http.DrainAsync(), _https.DrainAsync());
+        }
+
         await Task.WhenAll(_http.DisposeAsync().AsTask(), _https.DisposeAsync().AsTask());
         _forwarder.Dispose();
     }
@@ -76,33 +93,68 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         using var connection = new ApiConnection(_pod.ConfigTrusting(authorities));
         connection.LearnServers(_servers ?? []);
         var client = new HttpResourceClient(connection);
+        var forbidden = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var group = new InformerGroup(client, _time)
         {
             OnInterrupted = (resource, error) =>
-                _logger.LogWarning("watch of {Resource} interrupted: {Reason}", resource.Plural, error.Message),
+            {
+                var isForbidden = error is ApiException { Status.Code: 403 };
+                if (isForbidden && resource == ConfigMap.Resource) forbidden.TrySetResult();
+                _logger.LogWarning("watch of {Resource} interrupted: {Reason}", resource.Plural, error.Message);
+            },
         };
-        var (ingresses, classes) = (group.Watch(IngressView.Resource), group.Watch(IngressClassView.Resource));
         var (services, slices) = (group.Watch(Service.Resource), group.Watch(EndpointSlice.Resource));
         var node = group.Watch(new ResourceKey(Node.Resource, null, _pod.NodeName));
         var servers = group.Watch(new ResourceKey(Endpoints.Resource, "default", "kubernetes"));
+        var synced = group.WhenSynced(cancellationToken);
+        var ingresses = new ClaimWatches(group);
         var secrets = new Dictionary<ObjectName, Informer>();
-        await group.WhenSynced(cancellationToken)
+        await Task.WhenAll(synced, ingresses.WhenSynced(forbidden.Task, cancellationToken))
             .WaitAsync(_servers is null ? FirstSyncTimeout : Timeout.InfiniteTimeSpan, _time, cancellationToken);
         while (ProxyPod.ReadAuthorities() == authorities)
         {
+            // Socket completions run inline, so this may be a thread that also serves requests.
+            await Task.Yield();
             if (await group.WaitAsync(RetryInterval, cancellationToken))
             {
                 connection.LearnServers(_servers = ServersIn(servers));
-                var served = BuiltInIngress.Select(ingresses.Views<IngressView>(), classes.Views<IngressClassView>());
-                _forwarder.Routes = new(served, services.Views<Service>(), slices.Views<EndpointSlice>());
+                _forwarder.Forwarded = ForwardedHeaders.Of(ingresses.Classes);
+                _forwarder.Routes = new(ingresses.Claims, services.Views<Service>(), slices.Views<EndpointSlice>());
                 await SyncSecretsAsync(group, secrets);
             }
 
             if (node.Views<Node>() is not [var own]) continue;
-            var ports = (await ListenAsync(_http, own, BuiltInIngress.HttpAnnotation, "80", cancellationToken),
-                await ListenAsync(_https, own, BuiltInIngress.HttpsAnnotation, "443", cancellationToken));
-            if (ports != _reported) await ReportAsync(client, ports, cancellationToken);
+            if (_handover is null)
+            {
+                // A successor shares the connections as soon as it listens, so it needs the certificates first.
+                _handover = new(own.Metadata.Uid, _pod.Uid, [_http, _https]);
+                await WhenSyncedAsync(secrets.Values, cancellationToken);
+                await SyncSecretsAsync(group, secrets);
+            }
+
+            var ports = await Task.WhenAll(
+                ListenAsync(_http, own, BuiltInIngress.HttpAnnotation, "80", cancellationToken),
+                ListenAsync(_https, own, BuiltInIngress.HttpsAnnotation, "443", cancellationToken));
+            if ((ports[0], ports[1]) != _reported) await ReportAsync(client, (ports[0], ports[1]), cancellationToken);
+            if (_http.IsListening || _https.IsListening) _handover.Offer();
         }
+    }
+
+    private async Task<Socket?> InheritAsync(string key, IPEndPoint address, CancellationToken cancellationToken) =>
+        _handover!.HasPeer ? await _handover.RequestAsync(key, cancellationToken)
+            : await LegacyProxy.TakeOverAsync(address, _pod, _handover.Offer, _time, cancellationToken);
+
+    /// <summary>Waits until all watches have synced, or the remaining ones make no progress.</summary>
+    private async Task WhenSyncedAsync(ICollection<Informer> watches, CancellationToken cancellationToken)
+    {
+        var all = Task.WhenAll(watches.Select(watch => watch.WhenSynced(cancellationToken)));
+        for (var before = -1; watches.Count(watch => watch.HasSynced) is var count && count > before; before = count)
+        {
+            await all.WaitAsync(SecretSyncTimeout, _time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
     }
 
     private static List<Uri> ServersIn(Informer endpoints) =>

@@ -3,9 +3,9 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.IngressProxy;
 
-/// <summary>The endpoints of one Service port, as URL prefixes. Thread-safe.</summary>
+/// <summary>The endpoints of one Service port. Thread-safe.</summary>
 /// <param name="terminating">Endpoints that are being deleted but still pass their readiness probe.</param>
-internal sealed class Upstream(string[] ready, string[] terminating, bool isHttp2)
+internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, bool isHttp2)
 {
     public static readonly Upstream Empty = new([], [], isHttp2: false);
 
@@ -17,7 +17,7 @@ internal sealed class Upstream(string[] ready, string[] terminating, bool isHttp
 
     public static Upstream Of(ServicePort port, IEnumerable<EndpointSlice> slices)
     {
-        string[] Select(Func<EndpointConditions?, bool> isWanted) =>
+        IPEndPoint[] Select(Func<EndpointConditions?, bool> isWanted) =>
         [
             .. (from slice in slices
                 from target in slice.Ports
@@ -26,7 +26,7 @@ internal sealed class Upstream(string[] ready, string[] terminating, bool isHttp
                 where isWanted(endpoint.Conditions)
                 from address in endpoint.Addresses.Take(1)
                 where IPAddress.IsValid(address)
-                select $"http://{new IPEndPoint(IPAddress.Parse(address), target.Port)}").Distinct(),
+                select new IPEndPoint(IPAddress.Parse(address), target.Port)).Distinct(),
         ];
 
         return new(Select(state => state?.Ready != false),
@@ -36,9 +36,9 @@ internal sealed class Upstream(string[] ready, string[] terminating, bool isHttp
 
     /// <summary>Returns a ready endpoint in round-robin order, or else a terminating one, or null.</summary>
     /// <param name="failed">The endpoints to skip, or null.</param>
-    public string? Next(List<string>? failed) => Next(ready, failed) ?? Next(terminating, failed);
+    public IPEndPoint? Next(List<IPEndPoint>? failed) => Next(ready, failed) ?? Next(terminating, failed);
 
-    private string? Next(string[] endpoints, List<string>? failed)
+    private IPEndPoint? Next(IPEndPoint[] endpoints, List<IPEndPoint>? failed)
     {
         if (endpoints.Length == 0) return null;
 

@@ -27,7 +27,10 @@ internal sealed class IngressGrants(PipelineContext context)
         return (request.Group, request.ResourcePath) switch
         {
             ("networking.k8s.io", "ingresses" or "ingressclasses") or ("discovery.k8s.io", "endpointslices")
-                or ("", "services" or "endpoints" or "nodes") => isRead,
+                or ("", "services" or "endpoints" or "nodes" or "namespaces") => isRead,
+            ("", "configmaps") =>
+                isRead && request.Namespace == ClusterFeature.Key.Namespace && request.Name == ClusterFeature.Key.Name,
+            ("coordination.k8s.io", "leases") when isRead => request.Namespace == BuiltInIngress.Namespace,
             ("", "secrets") => isRead && request.Name is { } name && IsTlsSecret(request.Namespace, name),
             ("coordination.k8s.io", "leases") =>
                 request.Verb is "create" or "patch" && BuiltInIngress.IsProxyObject(request.Namespace, request.Name),

@@ -11,6 +11,14 @@ internal static class IngressManifests
         { "namespace": "{{BuiltInIngress.Namespace}}", "name": "{{BuiltInIngress.Name}}" }
         """;
 
+    // The new pod takes the ports over from the old one, so they must overlap.
+    private const string UpdateStrategy = """
+        { "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 1, "maxUnavailable": 0 } }
+        """;
+
+    /// <summary>A merge patch that leaves the template alone, and so restarts nothing.</summary>
+    public static JsonObject SurgePatch() => Parse($$"""{ "spec": { "updateStrategy": {{UpdateStrategy}} } }""");
+
     public static JsonObject ForClass(bool isDefault) => Parse($$"""
         {
           "apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",
@@ -30,6 +38,7 @@ internal static class IngressManifests
           "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {{Metadata}},
           "spec": {
             "selector": { "matchLabels": { "app": "{{BuiltInIngress.Name}}" } },
+            "updateStrategy": {{UpdateStrategy}},
             "template": {
               "metadata": {
                 "labels": { "app": "{{BuiltInIngress.Name}}" },
@@ -39,6 +48,7 @@ internal static class IngressManifests
                 "serviceAccountName": "{{BuiltInIngress.Name}}",
                 "priorityClassName": "system-node-critical",
                 "hostNetwork": true,
+                "terminationGracePeriodSeconds": 300,
                 "enableServiceLinks": false,
                 "tolerations": [{ "operator": "Exists" }],
                 "nodeSelector": { "{{BuiltInIngress.NodeLabel}}": "true" },

@@ -12,20 +12,26 @@ namespace ControlPlane.Controllers.Ingresses;
 /// <summary>Computes the addresses and problems of Ingresses in one sweep.</summary>
 internal sealed class IngressStatuses
 {
-    // Bounds the annotation, and the events of one Ingress.
+    // Bounds the events of one Ingress.
     private const int ProblemsMax = 5;
 
     private readonly World _world;
+    private readonly IngressClaims _claims;
+    private readonly IngressMemory _memory;
     private readonly HashSet<(string?, string)> _served;
-    private readonly Dictionary<string, IngressView> _owners;
-    private readonly List<LoadBalancerIngress> _addresses = [];
+    private readonly Dictionary<(string?, string Host, string? Path, bool IsExact), string> _pathOwners = [];
+    private readonly List<LoadBalancerIngress> _addresses = [], _reportedAddresses = [];
     private readonly List<(string Reason, string Message)> _proxyProblems = [];
 
-    public IngressStatuses(World world, List<IngressView> served)
+    public IngressStatuses(World world, List<IngressView> served, IngressClaims claims, IngressMemory memory)
     {
-        _world = world;
+        (_world, _claims, _memory) = (world, claims, memory);
         _served = [.. served.Select(ingress => (ingress.Metadata.Namespace, ingress.Metadata.Name))];
-        _owners = BuiltInIngress.OwnersOfHosts(served);
+        foreach (var ingress in claims.Admitted)
+        {
+            foreach (var path in PathsOf(ingress)) _pathOwners.TryAdd(path, ingress.Metadata.Name);
+        }
+
         if (world.Get<DaemonSet>(BuiltInIngress.Namespace, BuiltInIngress.Name) is not { } proxies) return;
         if (proxies.Status is { ObservedGeneration: > 0, DesiredNumberScheduled: 0 })
         {
@@ -33,80 +39,104 @@ internal sealed class IngressStatuses
                 + $"and run: kubectl label node NAME {BuiltInIngress.NodeLabel}=true"));
         }
 
-        foreach (var pod in world.OwnedBy<Pod>(proxies).Where(pod => pod.IsReady && pod.IsAlive)) AddProxy(pod);
+        // During a restart, a node has two proxies with the same address.
+        var isLeaving = proxies.Metadata.IsBeingDeleted || proxies.Metadata.Uid == memory.DeletedProxies;
+        foreach (var pod in world.OwnedBy<Pod>(proxies).OrderBy(pod => pod.Spec.NodeName, StringComparer.Ordinal))
+        {
+            if (AddressOf(pod) is not { } address) continue;
+            _reportedAddresses.Add(address);
+            var isServing = pod.IsReady && pod.IsAlive && !isLeaving;
+            if (isServing && !_addresses.Exists(other => Same(address, other))) _addresses.Add(address);
+        }
     }
+
+    /// <summary>Returns whether the status was written by this controller and not by another.</summary>
+    public bool HasOurStatus(IngressView ingress) =>
+        ingress.Metadata.Annotations?.ContainsKey(ExposedStatus.Annotation) == true
+        || ingress.Status?.LoadBalancer?.Ingress?.Any(one => _reportedAddresses.Exists(own => Same(own, one))) == true;
 
     public void Sync(Plan plan, IngressView ingress)
     {
-        var reported = ingress.Metadata.Annotations?.GetValueOrDefault(ExposedStatus.Annotation);
         if (!_served.Contains((ingress.Metadata.Namespace, ingress.Metadata.Name)))
         {
-            if (reported is not null) Write([], null);
+            if (HasOurStatus(ingress)) Write([]);
             return;
         }
 
         var problems = _proxyProblems.Concat(ProblemsOf(ingress)).Distinct().Take(ProblemsMax).ToList();
-        var summary = problems.Count > 0 ? string.Join('\n', problems.Select(problem => problem.Message))
-            : _addresses.Count > 0 ? ExposedStatus.Served
-            : $"waiting for the proxy; see: kubectl -n {BuiltInIngress.Namespace} describe pod {BuiltInIngress.Name}";
-        Write(ingress.Hosts.Any(host => MayServe(ingress, host)) ? _addresses : [], summary);
-        foreach (var (reason, message) in problems.Where(problem => reported?.Contains(problem.Message) != true))
+        foreach (var (reason, message) in problems) Report("Warning", reason, message);
+        if (problems.Count == 0 && _addresses.Count == 0)
         {
-            plan.Event(ingress, "Warning", reason, message);
+            Report("Normal", "WaitingForProxy", "waiting for the proxy; see: "
+                + $"kubectl -n {BuiltInIngress.Namespace} describe pod {BuiltInIngress.Name}");
         }
 
-        void Write(List<LoadBalancerIngress> addresses, string? annotation) => plan.SetStatus(
+        Write(ingress.Hosts.Any(host => _claims.Serves(ingress, host)) ? _addresses : []);
+
+        void Report(string type, string reason, string message)
+        {
+            if (!_memory.ShouldReport(ingress.Metadata.Uid, message, _world.Now)) return;
+            plan.Event(ingress, type, reason, message);
+        }
+
+        void Write(List<LoadBalancerIngress> addresses) => plan.SetStatus(
             ingress, ingress with { Status = ExposedStatus.Of(addresses) },
-            new Dictionary<string, string?> { [ExposedStatus.Annotation] = annotation });
+            new Dictionary<string, string?> { [ExposedStatus.Annotation] = null });
     }
 
-    private bool MayServe(IngressView ingress, string host) =>
-        _owners[host].Metadata.Namespace == ingress.Metadata.Namespace;
+    private static bool Same(LoadBalancerIngress one, LoadBalancerIngress other) =>
+        one.Ip == other.Ip && (one.Ports ?? []).SequenceEqual(other.Ports ?? []);
 
-    private void AddProxy(Pod pod)
+    /// <summary>Returns the address in a proxy's Lease, if any, and collects the problems there.</summary>
+    private LoadBalancerIngress? AddressOf(Pod pod)
     {
         var lease = _world.Get<Lease>(BuiltInIngress.Namespace, pod.Metadata.Name);
-        if (lease?.Spec.HolderIdentity != pod.Metadata.Uid) return;
+        if (lease?.Spec.HolderIdentity != pod.Metadata.Uid) return null;
         string? address = null;
         List<LoadBalancerPort> ports = [];
         foreach (var key in (string[])[BuiltInIngress.HttpAnnotation, BuiltInIngress.HttpsAnnotation])
         {
             var report = (lease.Metadata.Annotations?.GetValueOrDefault(key) ?? "").Split(' ', 2);
-            if (!IPEndPoint.TryParse(report[0], out var endpoint)) return;
+            if (!IPEndPoint.TryParse(report[0], out var endpoint)) return null;
             ports.Add(new(endpoint.Port, Error: report.Length > 1 ? "controlplane.dev/PortUnavailable" : null));
-            if (report is [_, var error])
+            if (report is not [_, var error]) address ??= endpoint.Address.ToString();
+            else if (pod.IsAlive)
             {
                 _proxyProblems.Add(("PortUnavailable", $"{error}; to choose another, run: "
                     + $"kubectl annotate --overwrite node {pod.Spec.NodeName} {key}=IP:PORT"));
             }
-            else address ??= endpoint.Address.ToString();
         }
 
-        if (address is not null) _addresses.Add(new(address, Ports: ports));
+        return address is null ? null : new(address, Ports: ports);
     }
 
     private IEnumerable<(string Reason, string Message)> ProblemsOf(IngressView ingress)
     {
         var @namespace = ingress.Metadata.Namespace;
-        foreach (var host in ingress.Hosts.Where(host => !MayServe(ingress, host)))
+        if (_claims.IsOverBudget(ingress))
         {
-            var owner = _owners[host].Metadata;
-            yield return ("HostConflict", $"host {(host == "" ? "*" : host)} belongs to the older Ingress "
-                + $"{owner.Namespace}/{owner.Name}; use another host, or remove it there");
+            yield return ("OverBudget", "the Ingress is not served: those of a namespace may have "
+                + $"{IngressClaims.SizeMax} rules, paths and TLS hosts, and {IngressClaims.SecretsMax} TLS Secrets; "
+                + "remove some, or move them to another namespace");
+            yield break;
         }
 
-        foreach (var host in ingress.Hosts.Where(host => MayServe(ingress, host)))
+        // The reader may have no access to the other namespace, so the message does not name it.
+        foreach (var host in ingress.Hosts.Where(host => !_claims.Serves(ingress, host)))
         {
-            var owner = _owners[host];
-            if (owner.Metadata.Name == ingress.Metadata.Name) continue;
-            foreach (var (path, _) in PathsOf(ingress, host).Intersect(PathsOf(owner, host)))
-            {
-                yield return ("HostConflict", $"{host}{path} belongs to the older Ingress {owner.Metadata.Name}; "
-                    + "use another host or path, or remove it there");
-            }
+            var cause = _claims.IsAvailableTo(@namespace, host)
+                ? "overlaps with a host of another namespace" : "is in a domain that is assigned to another namespace";
+            yield return ("HostConflict", $"host {(host == "" ? "*" : host)} {cause}; "
+                + "use another host, or ask an administrator to assign this one");
         }
 
-        foreach (var backend in ingress.Backends)
+        foreach (var path in PathsOf(ingress).Where(path => _pathOwners[path] != ingress.Metadata.Name))
+        {
+            yield return ("HostConflict", $"{path.Host}{path.Path} belongs to the older Ingress {_pathOwners[path]}; "
+                + "use another host or path, or remove it there");
+        }
+
+        foreach (var backend in ingress.Backends.Distinct())
         {
             if (ProblemOf(@namespace, backend.Service) is { } problem) yield return ("InvalidBackend", problem);
         }
@@ -119,9 +149,10 @@ internal sealed class IngressStatuses
         }
     }
 
-    private static IEnumerable<(string? Path, bool IsExact)> PathsOf(IngressView ingress, string host) =>
-        (ingress.Spec.Rules ?? []).Where(rule => (rule.Host ?? "") == host).SelectMany(rule => rule.Http?.Paths ?? [])
-            .Select(path => (path.Path, path.PathType == "Exact"));
+    private static IEnumerable<(string?, string Host, string? Path, bool IsExact)> PathsOf(IngressView ingress) =>
+        from rule in ingress.Spec.Rules ?? []
+        from path in rule.Http?.Paths ?? []
+        select (ingress.Metadata.Namespace, rule.Host ?? "", path.Path, path.PathType == "Exact");
 
     private string? ProblemOf(string? @namespace, IngressServiceBackend? backend)
     {

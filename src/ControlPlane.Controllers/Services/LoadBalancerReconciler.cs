@@ -1,6 +1,7 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Services;
 
@@ -20,13 +21,29 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
             .SelectMany(node => node.Status.Addresses.Where(address => address.Type == "InternalIP").Take(1))
             .Select(address => new LoadBalancerIngress(address.Address)).Distinct().ToList();
         if (addresses.Count == 0 && !HasOurStatus(resource)) return new();
-        var annotation = addresses.Count == 0 ? null : ExposedStatus.Served;
-        return new Plan().SetStatus(resource, resource with { Status = ExposedStatus.Of(addresses) },
-            new Dictionary<string, string?> { [ExposedStatus.Annotation] = annotation });
+        var conditions = resource.Status?.Conditions?.ToList() ?? [];
+        if (addresses.Count == 0) conditions.RemoveAll(IsOurs);
+        else if (!conditions.Exists(IsOurs))
+        {
+            conditions.Add(new()
+            {
+                Type = ExposedStatus.ServedCondition,
+                Status = "True",
+                Reason = ExposedStatus.Served,
+                Message = "the listed nodes have opened the ports",
+                LastTransitionTime = world.Now,
+            });
+        }
+
+        var status = ExposedStatus.Of(addresses) with { Conditions = conditions.Count == 0 ? null : conditions };
+        return new Plan().SetStatus(resource, resource with { Status = status },
+            new Dictionary<string, string?> { [ExposedStatus.Annotation] = null });
     }
 
-    private static bool HasOurStatus(Service service) =>
-        service.Metadata.Annotations?.ContainsKey(ExposedStatus.Annotation) == true;
+    private static bool IsOurs(Condition condition) => condition.Type == ExposedStatus.ServedCondition;
+
+    private static bool HasOurStatus(Service service) => service.Status?.Conditions?.Any(IsOurs) == true
+        || service.Metadata.Annotations?.ContainsKey(ExposedStatus.Annotation) == true;
 
     private static IEnumerable<ObjectName> ServicesOn(Node node) =>
         node.Metadata.Annotations?.GetValueOrDefault(ExposedStatus.NodeAnnotation) is not { } list ? []

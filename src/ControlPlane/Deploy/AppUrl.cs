@@ -1,6 +1,8 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
@@ -18,10 +20,10 @@ internal static class AppUrl
     /// <summary>Waits for the Ingress to get an address. Without one, prints why, and another way in.</summary>
     public static async Task PrintAsync(Cluster cluster, ResourceKey key, Terminal terminal, CancellationToken stop)
     {
-        var ingress = await ProgressIndicator.ShowAsync(terminal, "waiting for the Ingress", WaitAsync());
+        var (ingress, status) = await ProgressIndicator.ShowAsync(terminal, "waiting for the Ingress", WaitAsync());
         if (UrlOf(ingress) is not var (url, address))
         {
-            var reason = StatusOf(ingress)
+            var reason = status
                 ?? "no controller serves it; `controlplane feature enable ingress` starts the built-in one";
             terminal.Error.WriteLine($"warning: ingress/{key.Name} has no address: {PrintableText.Of(reason)}");
             terminal.Out.WriteLine(
@@ -35,21 +37,36 @@ internal static class AppUrl
         terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "
             + $"Without DNS: curl --connect-to ::{address}: {url.AbsoluteUri}");
 
-        async Task<JsonObject> WaitAsync()
+        async Task<(JsonObject, string?)> WaitAsync()
         {
             for (var started = TimeProvider.System.GetTimestamp(); ;)
             {
                 // Pause first, because the status may still be that of the previous host.
                 await Task.Delay(ProcessFollower.PollInterval, stop);
                 var current = (await cluster.Client.GetAsync(key, stop)).ToDocument();
-                var timeout = StatusOf(current)?.StartsWith("waiting") == true ? ProxyTimeout : ProblemTimeout;
-                if (UrlOf(current) is not null || TimeProvider.System.GetElapsedTime(started) > timeout) return current;
+                if (UrlOf(current) is not null) return (current, null);
+                var latest = await StatusOfAsync(cluster, current, stop);
+                var timeout = latest?.StartsWith("waiting") == true ? ProxyTimeout : ProblemTimeout;
+                if (TimeProvider.System.GetElapsedTime(started) > timeout) return (current, latest);
             }
         }
     }
 
-    private static string? StatusOf(JsonObject ingress) =>
-        ingress.TextOrNull("metadata", "annotations", ExposedStatus.Annotation);
+    // Servers of earlier releases use an annotation instead of events.
+    private static async Task<string?> StatusOfAsync(Cluster cluster, JsonObject ingress, CancellationToken stop)
+    {
+        if (ingress.TextOrNull("metadata", "annotations", ExposedStatus.Annotation) is { } status) return status;
+        try
+        {
+            var events = await cluster.Client.ListAsync(Event.Resource, new(ingress.Text("metadata", "namespace"),
+                FieldSelector: $"involvedObject.uid={ingress.Text("metadata", "uid")}"), stop);
+            return events.Items.Count == 0 ? null : events.Items.MaxBy(one => one.ResourceVersion)!.As<Event>().Message;
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return "its events have the reason, but you may not list them";
+        }
+    }
 
     private static (Uri Url, string Address)? UrlOf(JsonObject ingress)
     {

@@ -42,7 +42,7 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
         _cluster = new(_pool.KubeConfig);
         await RunAsync($"apply -f {AppContext.BaseDirectory}/Machines/ingress.yaml");
-        await UntilAsync($"{Ingresses}/web", "kubectl label node");
+        await UntilAsync("/api/v1/namespaces/default/events", "kubectl label node");
         await RunAsync("label node machine-1 controlplane.dev/ingress=true");
         await UntilAddressesAsync($"{Ingresses}/web", Edge);
         await RunAsync("rollout status deployment web");

@@ -11,6 +11,7 @@ using ControlPlane.IngressProxy;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -47,6 +48,9 @@ public sealed class IngressProxyTests : IAsyncDisposable
     [InlineData("A.Test.", "/api/", 1)]
     [InlineData("a.test", "/api/v1", 1)]
     [InlineData("a.test", "/api/v2/x", 3)]
+    [InlineData("a.test", "/%61pi/v%32?q=/../..", 3)]
+    [InlineData("a.test", "/api/v2/group%2Fproject//a/../b", 3)]
+    [InlineData("a.test", "/api/%252e%252e/v2", 1)]
     [InlineData("a.test", "/apis", null)]
     [InlineData("a.test", "/API", null)]
     [InlineData("a.test", "/stolen", null)]
@@ -63,28 +67,58 @@ public sealed class IngressProxyTests : IAsyncDisposable
             new() { Metadata = new() { Namespace = "two" }, Spec = new(DefaultBackend: BackendOf(7)) },
         ];
         var ids = Enumerable.Range(1, 7).Select(id => (Namespace: id < 5 ? "one" : "two", Id: id)).ToList();
-        var routes = new IngressRoutes(oldestFirst, ids.Select(one => ServiceOf(one.Namespace, one.Id)),
+        var routes = new IngressRoutes(IngressClaims.ByAge(oldestFirst),
+            ids.Select(one => ServiceOf(one.Namespace, one.Id)),
             ids.Select(one => SliceOf(one.Namespace, one.Id, one.Id)));
-        Assert.Equal(expected is null ? null : $"http://127.0.0.1:{expected}", routes.Match(host, path)?.Next(null));
+        Assert.Equal(expected, routes.Match(host, path)?.Next(null)?.Port);
         Assert.All(routes.SecretsFor("a.test"), secret => Assert.Equal("one", secret.Namespace));
     }
 
-    [Fact]
-    public async Task The_pod_gets_the_host_the_path_and_forwarded_headers_that_the_client_cannot_forge()
+    [Theory]
+    [InlineData("/public/../private")]
+    [InlineData("/private/../public")]
+    [InlineData("/public/%2e%2E/private")]
+    [InlineData("/public/..%2fprivate")]
+    [InlineData("/public/..;x/private")]
+    [InlineData("/public/..%5Cprivate")]
+    [InlineData("/public//../private")]
+    [InlineData("/public/a%2Fb/../../private")]
+    [InlineData("/public/..#")]
+    [InlineData("/public%2Fx")]
+    [InlineData("//public")]
+    public void A_path_that_a_pod_could_take_for_one_of_another_rule_is_rejected(string target)
     {
-        Route(await StartPodAsync(context => context.Response.WriteAsync(
-            $"{context.Request.Path}{context.Request.QueryString} {string.Join(' ', context.Request.Headers)}")));
-        using var request = new HttpRequestMessage(HttpMethod.Get, $"http://{await ListenAsync()}/a%2Fb?q=%26");
-        request.Headers.Host = "a.test";
-        foreach (var name in "X-Forwarded-For X_Forwarded_For X-Forwarded-Prefix Forwarded X-Real-IP".Split(' '))
-        {
-            request.Headers.Add(name, "forged");
-        }
+        var routes = new IngressRoutes(IngressClaims.ByAge([IngressOf("one", null, "/public", 1)]), [], []);
+        Assert.Throws<Microsoft.AspNetCore.Http.BadHttpRequestException>(() => routes.Match("a.test", target));
+    }
 
-        var seen = await (await _http.SendAsync(request, Token)).Content.ReadAsStringAsync(Token);
-        Assert.StartsWith("/a%2Fb?q=%26 [Host, a.test] [X-Forwarded-For, 127.0.0.1]", seen);
-        Assert.Contains("[X-Forwarded-Proto, http] [X-Forwarded-Host, a.test]", seen);
-        Assert.DoesNotContain("forged", seen);
+    [Theory]
+    [InlineData(HttpProtocols.Http1)]
+    [InlineData(HttpProtocols.Http2)]
+    public async Task An_HTTP2_clients_target_headers_and_body_reach_the_pod(HttpProtocols protocol)
+    {
+        var pod = await StartPodAsync(async context =>
+        {
+            var body = await new StreamReader(context.Request.Body).ReadToEndAsync(Token);
+            context.Response.Headers.StrictTransportSecurity = "max-age=1";
+            await context.Response.WriteAsync($"{context.Features.Get<IHttpRequestFeature>()!.RawTarget} "
+                + $"{context.Request.Host} {context.Request.Headers["X-Forwarded-Proto"]} {body}");
+        }, protocol);
+        var service = ServiceOf("one", 1);
+        var port = service.Spec.Ports[0] with { AppProtocol = protocol == HttpProtocols.Http2 ? "h2c" : null };
+        _forwarder.Routes = new(IngressClaims.ByAge([IngressOf("one", null, "/", 1)]),
+            [service with { Spec = new() { Ports = [port] } }], [pod]);
+        LoadCertificate("first");
+        const string Target = "/a%2Fb/%41/../c%3B;d?q=%26%zz";
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(
+            $"https://{await ListenAsync(hasTls: true)}{Target}",
+            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }));
+        (request.Version, request.VersionPolicy) = (HttpVersion.Version20, HttpVersionPolicy.RequestVersionExact);
+        (request.Headers.Host, request.Content) = ("a.test", new StringContent("order"));
+        request.Headers.Add("X-Forwarded-Proto", "forged");
+        using var response = await _http.SendAsync(request, Token);
+        Assert.Equal($"{Target} a.test https order", await response.Content.ReadAsStringAsync(Token));
+        Assert.Equal(["max-age=1"], response.Headers.GetValues("Strict-Transport-Security"));
     }
 
     [Fact]
@@ -115,8 +149,11 @@ public sealed class IngressProxyTests : IAsyncDisposable
         Assert.Equal((HttpStatusCode.BadGateway, 1), (response.StatusCode, count));
     }
 
-    [Fact]
-    public async Task A_WebSocket_outlives_its_route()
+    [Theory]
+    [InlineData("ws", "1.1")]
+    [InlineData("wss", "1.1")]
+    [InlineData("wss", "2.0")]
+    public async Task A_WebSocket_outlives_its_route(string scheme, string version)
     {
         Route(await StartPodAsync(async context =>
         {
@@ -126,9 +163,12 @@ public sealed class IngressProxyTests : IAsyncDisposable
             await server.SendAsync(message, WebSocketMessageType.Text, true, Token);
             await server.CloseAsync(WebSocketCloseStatus.NormalClosure, "", Token);
         }));
+        LoadCertificate("first");
         var address = await ListenAsync();
         using var client = new ClientWebSocket();
-        await client.ConnectAsync(new($"ws://{address}"), _http, Token);
+        client.Options.HttpVersion = new(version);
+        client.Options.HttpVersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        await client.ConnectAsync(new($"{scheme}://{await ListenAsync(hasTls: scheme == "wss")}"), _http, Token);
         Route();
         Assert.Equal(HttpStatusCode.ServiceUnavailable, (await _http.GetAsync($"http://{address}", Token)).StatusCode);
         await client.SendAsync("ping"u8.ToArray(), WebSocketMessageType.Text, true, Token);
@@ -196,22 +236,26 @@ public sealed class IngressProxyTests : IAsyncDisposable
         Assert.Equal(HttpStatusCode.NotFound, (await _http.GetAsync($"http://{address}", Token)).StatusCode);
     }
 
+    internal static IngressRoutes RoutesTo(params EndpointSlice[] pods) =>
+        new(IngressClaims.ByAge([IngressOf("one", null, "/", 1)]), [ServiceOf("one", 1)], pods);
+
     private static IngressBackend BackendOf(int id) => new(Service: new($"s{id}", new(Number: 80)));
 
-    private static IngressView IngressOf(string @namespace, string? host, string path, int id, string type = "Prefix")
+    internal static IngressView IngressOf(
+        string @namespace, string? host, string path, int id, string type = "Prefix")
     {
         IngressRule rule = new(host, new(Paths: [new(path, type, BackendOf(id))]));
         IngressSpec spec = new(Tls: [new(null, "tls")], Rules: [rule]);
         return new() { Metadata = new() { Namespace = @namespace }, Spec = spec };
     }
 
-    private static Service ServiceOf(string @namespace, int id) => new()
+    internal static Service ServiceOf(string @namespace, int id) => new()
     {
         Metadata = new() { Namespace = @namespace, Name = $"s{id}" },
         Spec = new() { Ports = [new() { Port = 80 }] },
     };
 
-    private static EndpointSlice SliceOf(string @namespace, int id, int port) => new()
+    internal static EndpointSlice SliceOf(string @namespace, int id, int port) => new()
     {
         Metadata = new()
         {
@@ -223,7 +267,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
     };
 
     private void Route(params EndpointSlice[] pods) =>
-        _forwarder.Routes = new([IngressOf("one", null, "/", 1)], [ServiceOf("one", 1)], pods);
+        _forwarder.Routes = RoutesTo(pods);
 
     private void LoadCertificate(string name)
     {

@@ -43,7 +43,7 @@ public static class BuiltInIngress
     }
 
     /// <summary>
-    /// Maps each host to the oldest Ingress that claims it. Only Ingresses in that one's namespace serve the host.
+    /// Maps each host to the oldest Ingress that claims it. Deprecated: <see cref="IngressClaims"/> decides.
     /// </summary>
     /// <param name="served">The result of <see cref="Select"/>.</param>
     public static Dictionary<string, IngressView> OwnersOfHosts(IEnumerable<IngressView> served)

@@ -22,6 +22,7 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
 
     internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
+        ListAnnotation.Validate(document, IngressClassView.TrustedProxiesAnnotation, ValueSyntax.Cidr, errors);
         var spec = document.Object("spec") ?? [];
         if (!spec.Has("controller")) errors.Required("spec.controller");
         Checks.DomainPrefixedPath(spec, "controller", "spec", ControllerLengthMax, errors);

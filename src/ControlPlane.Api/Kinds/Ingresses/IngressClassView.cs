@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
@@ -9,6 +10,9 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 public sealed record IngressClassView : IResource<IngressClassView>
 {
     public const string DefaultAnnotation = "ingressclass.kubernetes.io/is-default-class";
+
+    /// <summary>The CIDRs, separated by commas, of the balancers whose forwarded headers the proxy keeps.</summary>
+    public const string TrustedProxiesAnnotation = "controlplane.dev/trusted-proxies";
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses");
 
@@ -24,6 +28,10 @@ public sealed record IngressClassView : IResource<IngressClassView>
 
     [JsonIgnore]
     public bool IsBuiltIn => Spec.Controller == BuiltInIngress.Controller;
+
+    [JsonIgnore]
+    public string[] TrustedProxies =>
+        ListAnnotation.Split(Metadata.Annotations?.GetValueOrDefault(TrustedProxiesAnnotation));
 }
 
 public sealed record IngressClassSpec(string? Controller = null);

@@ -9,6 +9,9 @@ namespace ControlPlane.Api.Kinds.Namespaces;
 /// <summary>A scope for object names. Deleting a namespace deletes its contents.</summary>
 public sealed record Namespace : IResource<Namespace>
 {
+    /// <summary>The domains, separated by commas, in which no other namespace's Ingresses are served.</summary>
+    public const string IngressDomainsAnnotation = "controlplane.dev/ingress-domains";
+
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "namespaces");
 
     public static JsonTypeInfo<Namespace> TypeInfo { get; } = KindJson.TypeInfo<Namespace>(new NamespaceJson());

@@ -62,6 +62,9 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
 
     internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
+        ListAnnotation.Validate(document, Namespace.IngressDomainsAnnotation, domain => domain == "*" ? null
+            : domain.StartsWith('*') ? "a domain includes its subdomains, so omit the wildcard"
+            : ObjectNames.Dns1123SubdomainProblem(domain), errors);
         var i = 0;
         if (document.At("spec", "finalizers") is not JsonArray finalizers) return;
         foreach (var finalizer in finalizers)

@@ -1,11 +1,13 @@
+using ControlPlane.Api.Views;
+
 namespace ControlPlane.Api.Kinds.Services;
 
 /// <summary>The status of a Service or an Ingress: the addresses at which external clients reach it.</summary>
 public sealed record ExposedStatus(LoadBalancerStatus? LoadBalancer = null)
 {
     /// <summary>
-    /// The annotation on objects whose status a built-in controller wrote, and may therefore clear. Its value is
-    /// <see cref="Served"/> or a description of the current problems.
+    /// Deprecated. The annotation in which earlier releases stored <see cref="Served"/> or the current problems. The
+    /// controllers remove it, because tools that compare annotations report it as drift.
     /// </summary>
     public const string Annotation = "controlplane.dev/status";
 
@@ -16,6 +18,12 @@ public sealed record ExposedStatus(LoadBalancerStatus? LoadBalancer = null)
     /// <c>namespace/name</c> separated by commas.
     /// </summary>
     public const string NodeAnnotation = "controlplane.dev/load-balancers";
+
+    /// <summary>The condition of a Service whose addresses the built-in controller wrote, and may clear.</summary>
+    public const string ServedCondition = "controlplane.dev/Served";
+
+    /// <summary>Only a Service has conditions.</summary>
+    public IReadOnlyList<Condition>? Conditions { get; init; }
 
     public static ExposedStatus Of(IReadOnlyList<LoadBalancerIngress> addresses) =>
         new(new LoadBalancerStatus(addresses.Count == 0 ? null : addresses));

@@ -1,0 +1,169 @@
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Rules;
+
+namespace ControlPlane.Api.Kinds.Ingresses;
+
+/// <summary>
+/// Decides which namespace serves each host, and which Ingresses fit their namespace's budget (ADR 131). The controller
+/// and every proxy compute it from the same objects. Immutable.
+/// </summary>
+public sealed class IngressClaims
+{
+    /// <summary>A namespace's budget of Ingresses, rules, paths, TLS entries and TLS hosts together.</summary>
+    public const int SizeMax = 5000;
+
+    /// <summary>A namespace's budget of TLS Secrets, each of which costs every proxy a watch.</summary>
+    public const int SecretsMax = 500;
+
+    private readonly Dictionary<string, string?> _owners = [];
+    private readonly Dictionary<string, HashSet<string?>> _assignees = [];
+    private readonly HashSet<(string?, string)> _overBudget = [];
+    private readonly bool _isIsolated;
+
+    private IngressClaims(List<IngressView> served)
+    {
+        Admitted = served;
+        foreach (var (host, owner) in BuiltInIngress.OwnersOfHosts(served)) _owners[host] = owner.Metadata.Namespace;
+    }
+
+    private IngressClaims(List<IngressView> served, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records)
+    {
+        _isIsolated = true;
+        foreach (var one in namespaces)
+        {
+            var domains = one.Metadata.Annotations?.GetValueOrDefault(Namespace.IngressDomainsAnnotation);
+            foreach (var domain in ListAnnotation.Split(domains)) Add(_assignees, domain, one.Metadata.Name);
+        }
+
+        HashSet<(string?, string)> recorded = [.. records.SelectMany(lease => ClaimRecord.EntriesOf(lease).Split(' '),
+            (lease, entry) => (ClaimRecord.NamespaceOf(lease), entry))];
+        bool WasServing(IngressView ingress, string claim) =>
+            recorded.Contains((ingress.Metadata.Namespace, ClaimRecord.Entry(claim)));
+
+        // The sorts are stable, so age decides among equals.
+        foreach (var ofNamespace in served.GroupBy(ingress => ingress.Metadata.Namespace))
+        {
+            ApplyBudget(ofNamespace.OrderBy(
+                one => WasServing(one, SizeClaimOf(one)) ? 0 : WasServing(one, UidClaimOf(one)) ? 1 : 2));
+        }
+
+        Admitted = [.. served.Where(ingress => !IsOverBudget(ingress))];
+        AssignHosts(from ingress in Admitted
+                    from host in ingress.Hosts
+                    where IsAvailableTo(ingress.Metadata.Namespace, host)
+                    orderby !WasServing(ingress, host)
+                    select (ingress.Metadata.Namespace, host));
+    }
+
+    /// <summary>The Ingresses that fit their budget, oldest first.</summary>
+    public IReadOnlyList<IngressView> Admitted { get; }
+
+    /// <summary>Applies the rules of tenant isolation if that feature is enabled, and otherwise those of age.</summary>
+    /// <param name="served">The result of <see cref="BuiltInIngress.Select"/>.</param>
+    /// <param name="features">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
+    /// <param name="records">Leases of <c>kube-system</c>, among them the last <see cref="Records"/>.</param>
+    public static IngressClaims Of(
+        List<IngressView> served, ConfigMap? features, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records) =>
+        ClusterFeature.TenantIsolation.IsEnabledIn(features) ? new(served, namespaces, records) : ByAge(served);
+
+    /// <summary>Gives each host to the namespace of the oldest Ingress that names it, without budgets.</summary>
+    public static IngressClaims ByAge(List<IngressView> served) => new(served);
+
+    /// <summary>Returns the wildcard that matches a name, which covers one label, or "" if there is none.</summary>
+    public static string WildcardOf(string name) => name.IndexOf('.') is > 0 and var dot ? $"*{name[dot..]}" : "";
+
+    public bool IsOverBudget(IngressView ingress) =>
+        _overBudget.Contains((ingress.Metadata.Namespace, ingress.Metadata.Name));
+
+    public bool Serves(IngressView ingress, string host) =>
+        !IsOverBudget(ingress) && _owners.TryGetValue(host, out var owner) && owner == ingress.Metadata.Namespace;
+
+    /// <summary>Returns false if the host's most specific assigned domain belongs only to other namespaces.</summary>
+    /// <param name="host">A name in lower case, a wildcard, or "" for rules without a host.</param>
+    public bool IsAvailableTo(string? @namespace, string host)
+    {
+        if (_assignees.Count == 0) return true;
+        var domains = _assignees.GetAlternateLookup<ReadOnlySpan<char>>();
+
+        // A request's host can be much longer than a DNS name.
+        const int NameLengthMax = 253;
+        for (var rest = host == "" ? "*" : host.AsSpan(); ; rest = rest[(rest.IndexOf('.') + 1)..])
+        {
+            if (rest.Length <= NameLengthMax && domains.TryGetValue(rest, out var assignees))
+            {
+                return assignees.Contains(@namespace);
+            }
+
+            if (!rest.Contains('.')) return true;
+        }
+    }
+
+    /// <summary>Returns the Leases that record this outcome. Without tenant isolation there are none.</summary>
+    public IEnumerable<Lease> Records() => (_isIsolated ? Admitted : []).GroupBy(one => one.Metadata.Namespace!)
+        .Select(ingresses => ClaimRecord.For(ingresses.Key, ingresses.SelectMany(
+            one => one.Hosts.Where(host => Serves(one, host)).Append(UidClaimOf(one)).Append(SizeClaimOf(one)))));
+
+    private static int SizeOf(IngressView ingress) => 1
+        + (ingress.Spec.Rules?.Sum(rule => 1 + (rule.Http?.Paths?.Count ?? 0)) ?? 0)
+        + (ingress.Spec.Tls?.Sum(tls => 1 + (tls.Hosts?.Count ?? 0)) ?? 0);
+
+    // No host contains a slash.
+    private static string UidClaimOf(IngressView ingress) => $"{ingress.Metadata.Uid}/";
+
+    private static string SizeClaimOf(IngressView ingress) => $"{ingress.Metadata.Uid}/{SizeOf(ingress)}";
+
+    private static void Add(Dictionary<string, HashSet<string?>> sets, string key, string? @namespace)
+    {
+        if (!sets.TryGetValue(key, out var set)) sets[key] = set = [];
+        set.Add(@namespace);
+    }
+
+    private void ApplyBudget(IEnumerable<IngressView> byPrecedence)
+    {
+        var (used, secrets) = (0, new HashSet<string>());
+        foreach (var ingress in byPrecedence)
+        {
+            var size = SizeOf(ingress);
+            var added = ingress.SecretNames.Where(name => !secrets.Contains(name)).ToHashSet();
+            if (used + size > SizeMax || secrets.Count + added.Count > SecretsMax)
+            {
+                _overBudget.Add((ingress.Metadata.Namespace, ingress.Metadata.Name));
+                continue;
+            }
+
+            used += size;
+            secrets.UnionWith(added);
+        }
+    }
+
+    // A wildcard and a name that it matches exclude each other, unless the name is assigned away from the wildcard.
+    private void AssignHosts(IEnumerable<(string? Namespace, string Host)> byPrecedence)
+    {
+        var namesByWildcard = new Dictionary<string, List<string>>();
+        var seen = new HashSet<(string?, string)>();
+        foreach (var (@namespace, host) in byPrecedence)
+        {
+            if (_owners.ContainsKey(host) || !seen.Add((@namespace, host))) continue;
+            var wildcard = WildcardOf(host);
+            if (wildcard == host)
+            {
+                var names = namesByWildcard.GetValueOrDefault(wildcard) ?? [];
+                if (names.Exists(name => _owners[name] != @namespace && IsAvailableTo(@namespace, name))) continue;
+            }
+            else if (wildcard != "")
+            {
+                if (_owners.TryGetValue(wildcard, out var other) && other != @namespace && IsAvailableTo(other, host))
+                {
+                    continue;
+                }
+
+                if (!namesByWildcard.TryGetValue(wildcard, out var names)) namesByWildcard[wildcard] = names = [];
+                names.Add(host);
+            }
+
+            _owners[host] = @namespace;
+        }
+    }
+}

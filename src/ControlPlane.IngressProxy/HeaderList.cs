@@ -1,0 +1,58 @@
+using System.Buffers;
+using System.Collections.Frozen;
+
+namespace ControlPlane.IngressProxy;
+
+/// <summary>Header lines in their order, with one character for each byte. Lookups ignore case.</summary>
+internal sealed class HeaderList : List<(string Name, string Value)>
+{
+    private static readonly SearchValues<char> TokenCharacters =
+        SearchValues.Create("!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz");
+
+    private static readonly FrozenSet<string> HopByHop = FrozenSet.Create(StringComparer.OrdinalIgnoreCase,
+        "Connection", "Keep-Alive", "Proxy-Connection", "TE", "Transfer-Encoding", "Upgrade", "HTTP2-Settings");
+
+    /// <summary>Whether every line can be written to an HTTP/1 connection without changing its meaning.</summary>
+    public bool IsValid => TrueForAll(line => IsToken(line.Name) && !line.Value.AsSpan().ContainsAny('\r', '\n', '\0'));
+
+    public static bool IsToken(string text) => text != "" && !text.AsSpan().ContainsAnyExcept(TokenCharacters);
+
+    public static bool IsHopByHop(string name) => HopByHop.Contains(name);
+
+    public static bool Same(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>Adds <c>name: value</c>. A line without a colon makes the list invalid.</summary>
+    public void AddLine(ReadOnlySpan<char> line)
+    {
+        var colon = line.IndexOf(':');
+        Add((line[..Math.Max(colon, 0)].ToString(), line[(colon + 1)..].Trim(" \t").ToString()));
+    }
+
+    /// <summary>Returns the values of a header joined by commas, or null if it is absent.</summary>
+    public string? Get(string name)
+    {
+        string? joined = null;
+        foreach (var line in this)
+        {
+            if (Same(line.Name, name)) joined = joined is null ? line.Value : $"{joined}, {line.Value}";
+        }
+
+        return joined;
+    }
+
+    /// <summary>Returns the elements of a comma-separated header.</summary>
+    public string[] Elements(string name) =>
+        Get(name)?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
+
+    public bool HasElement(string name, string element) =>
+        Elements(name).Contains(element, StringComparer.OrdinalIgnoreCase);
+
+    public void Remove(string name) => RemoveAll(line => Same(line.Name, name));
+
+    /// <summary>Removes the headers that apply to one connection, with those that <c>Connection</c> names.</summary>
+    public void RemoveHopByHop()
+    {
+        var named = Elements("Connection") is [_, ..] all ? all.ToHashSet(StringComparer.OrdinalIgnoreCase) : null;
+        RemoveAll(line => IsHopByHop(line.Name) || named?.Contains(line.Name) == true);
+    }
+}

@@ -1,0 +1,105 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using ControlPlane.Client.Http;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Yarp.ReverseProxy.Forwarder;
+
+namespace ControlPlane.IngressProxy;
+
+/// <summary>Forwards requests to pods over HTTP/2 without TLS, with YARP.</summary>
+internal sealed class Http2Forwarder : IDisposable
+{
+    private static readonly ForwarderRequestConfig Config = new()
+    {
+        Version = HttpVersion.Version20,
+        VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        ActivityTimeout = ProxyLimits.IdleTimeout,
+    };
+
+    private readonly ServiceProvider _services =
+        new ServiceCollection().AddLogging().AddHttpForwarder().BuildServiceProvider();
+
+    private readonly HttpMessageInvoker _client = new(new SocketsHttpHandler
+    {
+        UseProxy = false,
+        UseCookies = false,
+        AllowAutoRedirect = false,
+        ActivityHeadersPropagator = null,
+        EnableMultipleHttp2Connections = true,
+        MaxResponseHeadersLength = ProxyLimits.HeadersSizeMaxBytes / 1024,
+        RequestHeaderEncodingSelector = (_, _) => Encoding.Latin1,
+        ResponseHeaderEncodingSelector = (_, _) => Encoding.Latin1,
+        SslOptions = ClientTls.TrustingSystemRoots(),
+
+        // Unlike ConnectTimeout, this reports a timeout as a connection error.
+        ConnectCallback = async (connection, cancellationToken) =>
+        {
+            var target = new IPEndPoint(IPAddress.Parse(connection.DnsEndPoint.Host), connection.DnsEndPoint.Port);
+            return new NetworkStream(await UpstreamConnection.ConnectAsync(target, cancellationToken), true);
+        },
+    });
+
+    /// <returns>The error if the pod gave no response, in which case none has been sent. Otherwise null.</returns>
+    public async Task<Exception?> SendAsync(HttpContext context, ProxiedRequest request, IPEndPoint endpoint)
+    {
+        // HTTP/2 cannot pass a half-close on, so it cancels the request.
+        var error = await _services.GetRequiredService<IHttpForwarder>().SendAsync(
+            context, $"http://{endpoint}", _client, Config, new Transformer(request), request.InputClosed);
+        if (error != ForwarderError.Request || context.Response.HasStarted) return null;
+        context.Response.Clear();
+        return context.GetForwarderErrorFeature()?.Exception;
+    }
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _services.Dispose();
+    }
+
+    /// <summary>Undoes YARP's normalization of the target, and its removal of some end-to-end headers.</summary>
+    private sealed class Transformer(ProxiedRequest request) : HttpTransformer
+    {
+        public override async ValueTask TransformRequestAsync(HttpContext httpContext, HttpRequestMessage proxyRequest,
+            string destinationPrefix, CancellationToken cancellationToken)
+        {
+            await base.TransformRequestAsync(httpContext, proxyRequest, destinationPrefix, cancellationToken);
+            var headers = proxyRequest.Headers;
+            foreach (var (name, _) in headers.NonValidated.ToList())
+            {
+                // gRPC needs "TE: trailers".
+                if (!HeaderList.Same(name, "TE")) headers.Remove(name);
+            }
+
+            // Content headers are rejected here, and are already on the content.
+            foreach (var (name, value) in request.Headers) headers.TryAddWithoutValidation(name, value);
+            proxyRequest.RequestUri = new(
+                destinationPrefix + (request.Target == "*" ? "/" : RequestPaths.EscapeNonAscii(request.Target)),
+                new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+        }
+
+        public override async ValueTask<bool> TransformResponseAsync(
+            HttpContext httpContext, HttpResponseMessage? proxyResponse, CancellationToken cancellationToken)
+        {
+            await base.TransformResponseAsync(httpContext, proxyResponse, cancellationToken);
+            if (proxyResponse is null) return true;
+            var headers = httpContext.Response.Headers;
+            foreach (var (name, values) in proxyResponse.Headers.NonValidated)
+            {
+                if (!HeaderList.IsHopByHop(name) && !headers.ContainsKey(name)) headers[name] = values.ToArray();
+            }
+
+            if (headers.Server.Count == 0) headers.Server = PodResponse.ServerName;
+            if (httpContext.Response.StatusCode == 204) headers.ContentLength = null;
+
+            // A stream's headers must not wait for its first message. A gRPC status in the headers must end the stream.
+            if (headers.ContentLength is null && request.Upgrade is null && !headers.ContainsKey("grpc-status"))
+            {
+                await httpContext.Response.Body.FlushAsync(cancellationToken);
+            }
+
+            return true;
+        }
+    }
+}
