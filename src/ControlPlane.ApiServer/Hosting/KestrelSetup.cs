@@ -22,6 +22,16 @@ internal static class KestrelSetup
     // client-go multiplexes all of a process's requests, including watches, over one connection.
     private const int StreamsPerConnection = 1000;
 
+    // What Kubernetes allows for a request's URL and headers together: 1 MiB, and 4 KiB of slack.
+    private const int HeadersSizeMaxBytes = (1024 + 4) * 1024;
+
+    // HTTP/2 counts the URL as a header, and Kestrel responds with 431 up to twice the limit. A lower limit on the URL
+    // would reset the stream instead, which client-go retries for a long time.
+    private const int UrlSizeMaxBytes = 2 * HeadersSizeMaxBytes;
+
+    // Headers repeat, such as Impersonate-Group for each group. Kestrel's work for that is quadratic.
+    private const int HeaderCountMax = 10_000;
+
     public static WebApplication Build(
         ApiServerOptions options, Task<ApiPipeline> pipeline, ILoggerFactory logging, CancellationToken stopping)
     {
@@ -47,6 +57,10 @@ internal static class KestrelSetup
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = RequestBody.DrainedSizeMax;
+        kestrel.Limits.MaxRequestHeadersTotalSize = HeadersSizeMaxBytes;
+        kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;
+        kestrel.Limits.MaxRequestBufferSize = UrlSizeMaxBytes;
+        kestrel.Limits.MaxRequestLineSize = kestrel.Limits.Http2.MaxRequestHeaderFieldSize = UrlSizeMaxBytes;
         kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
         kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(3);
         // A watch client can be suspended for minutes and then resume. Its cost to the server is bounded.
