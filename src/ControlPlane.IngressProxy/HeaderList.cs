@@ -31,13 +31,13 @@ internal sealed class HeaderList : List<(string Name, string Value)>
     /// <summary>Returns the values of a header joined by commas, or null if it is absent.</summary>
     public string? Get(string name)
     {
-        string? joined = null;
+        List<string>? values = null;
         foreach (var line in this)
         {
-            if (Same(line.Name, name)) joined = joined is null ? line.Value : $"{joined}, {line.Value}";
+            if (Same(line.Name, name)) (values ??= []).Add(line.Value);
         }
 
-        return joined;
+        return values is null ? null : string.Join(", ", values);
     }
 
     /// <summary>Returns the elements of a comma-separated header.</summary>

@@ -1,5 +1,7 @@
 using System.Globalization;
+using System.Numerics;
 using System.Text;
+using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.IngressProxy;
 
@@ -9,6 +11,9 @@ namespace ControlPlane.IngressProxy;
 /// </summary>
 internal static class RequestPaths
 {
+    // Bounds the work for one request: a path of 4 KiB may need every step, and the longest one two.
+    private const int NormalizedSizeMaxBytes = 4 * ProxyLimits.TargetSizeMaxBytes;
+
     [Flags]
     private enum Steps
     {
@@ -25,6 +30,7 @@ internal static class RequestPaths
 
     /// <summary>Returns at least one percent-decoded path, and at most 64.</summary>
     /// <param name="target">The path and query, with one character for each byte.</param>
+    /// <exception cref="BadHttpRequestException">The paths together would be too long.</exception>
     public static IEnumerable<string> Of(string target)
     {
         if (target == "*") return [""];
@@ -38,6 +44,12 @@ internal static class RequestPaths
             | (decoded.Contains("/.", StringComparison.Ordinal) ? Steps.ResolveDots : 0)
             | (decoded.Contains(".;", StringComparison.Ordinal) ? Steps.CutDotParameters : 0);
         if (relevant == Steps.None) return [decoded];
+        if (path.Length << BitOperations.PopCount((uint)relevant) > NormalizedSizeMaxBytes)
+        {
+            throw new BadHttpRequestException("the path is too long to be normalized; shorten it, or remove its dot "
+                + "segments, backslashes, and repeated or encoded slashes", 414);
+        }
+
         return Enumerable.Range(0, (int)relevant + 1).Select(bits => (Steps)bits)
             .Where(steps => relevant.HasFlag(steps)).Select(steps => Normalize(path, steps));
     }

@@ -232,6 +232,14 @@ public sealed class TransparencyTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_path_that_is_expensive_to_normalize_is_rejected()
+    {
+        string RequestOf(int size) => $"GET {"/a//%2F\\/.;#".PadRight(size, '/')} HTTP/1.1\r\nHost: a\r\n\r\n";
+        await _proxy.ForwardAsync(RequestOf(4096));
+        Assert.StartsWith("HTTP/1.1 414", await (await _proxy.SendAsync(RequestOf(4097))).ReadHeadAsync());
+    }
+
+    [Fact]
     public async Task A_silent_pod_times_out_after_ten_minutes()
     {
         var time = new FakeTimeProvider();
