@@ -14,7 +14,9 @@ internal sealed class VolumeDirectories(string data)
 
     /// <summary>Returns the names of all directories, which are the handles of their volumes.</summary>
     public IEnumerable<string> Names() => !Directory.Exists(Root) ? []
-        : new DirectoryInfo(Root).EnumerateDirectories().Select(one => one.Name).Where(name => name != "lost+found");
+        : new DirectoryInfo(Root).EnumerateDirectories().Select(one => one.Name)
+            // VolumeFiller stages its copies under names with a leading dot.
+            .Where(name => name is not ("lost+found" or ['.', ..]));
 
     public bool Exists(PersistentVolume volume) => Directory.Exists(PathOf(volume));
 

@@ -19,6 +19,28 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
     public string? ReadText(string path) => Find(path, []) is { Layers: [var layer, ..] } found
         ? UnpackedLayer.ReadText(layer, FileSyscalls.NameOf(found.Path)) : null;
 
+    /// <summary>
+    /// Returns a directory and the directories, regular files and symlinks below it, parents first, each with its path
+    /// on the host. Returns nothing if the image has no directory at this path.
+    /// </summary>
+    public IEnumerable<(string RelativePath, string HostPath, int Type)> Walk(string path)
+    {
+        var top = Find(path, []);
+        var pending = new Stack<Entry>([top]);
+        while (pending.TryPop(out var entry))
+        {
+            // A whiteout or a special file.
+            if (entry is { Layers: [], LinkTarget: null }) continue;
+            var layer = entry.LinkLayer ?? entry.Layers[0];
+            var type = FileSyscalls.StatusOf(layer + entry.Path)?.Type ?? 0;
+            if (ReferenceEquals(entry, top) && type != FileStatus.DirectoryType) yield break;
+            yield return (entry.Path[top.Path.Length..], layer + entry.Path, type);
+            if (type != FileStatus.DirectoryType) continue;
+            var names = entry.Layers.SelectMany(one => Directory.EnumerateFileSystemEntries(one + entry.Path));
+            foreach (var name in names.Select(Path.GetFileName).Distinct()) pending.Push(Child(entry, name!));
+        }
+    }
+
     private Entry Find(string path, IReadOnlyCollection<string> mounts)
     {
         var walked = new Stack<Entry>([new Entry("/", layers)]);
@@ -64,7 +86,7 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
             }
 
             if (merged.Count > 0) break;
-            if (type == FileStatus.SymlinkType) return new(path, [], new FileInfo(layer + path).LinkTarget);
+            if (type == FileStatus.SymlinkType) return new(path, [], new FileInfo(layer + path).LinkTarget, layer);
 
             // A whiteout is a character device.
             return new(path, type == FileStatus.RegularType ? [layer] : []);
@@ -74,5 +96,7 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
     }
 
     /// <param name="Layers">The layers that contribute to the entry. Empty if it does not exist.</param>
-    private sealed record Entry(string Path, IReadOnlyList<string> Layers, string? LinkTarget = null);
+    /// <param name="LinkLayer">The layer of a symlink.</param>
+    private sealed record Entry(
+        string Path, IReadOnlyList<string> Layers, string? LinkTarget = null, string? LinkLayer = null);
 }

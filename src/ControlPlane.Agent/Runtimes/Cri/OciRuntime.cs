@@ -27,6 +27,7 @@ internal sealed class OciRuntime : IHostRuntime
     private readonly Func<HostInfo> _node;
     private readonly HostNetworking _network;
     private readonly TimeProvider _time;
+    private readonly IPodEventRecorder _journal;
     private readonly CriClient _cri;
     private readonly CriConfigs _configs;
     private readonly CriSandboxes _sandboxes;
@@ -45,7 +46,7 @@ internal sealed class OciRuntime : IHostRuntime
         IPodEventRecorder journal,
         HostNetworking network, TimeProvider time, long logSizeMaxBytes, HttpMessageInvoker registries)
     {
-        (_data, _node, _network, _time) = (Path.GetFullPath(data), node, network, time);
+        (_data, _node, _network, _time, _journal) = (Path.GetFullPath(data), node, network, time, journal);
         _cri = new(socket ?? DefaultSocket);
         _configs = new(_data);
         _sandboxes = new(_cri, _configs, _data);
@@ -85,6 +86,12 @@ internal sealed class OciRuntime : IHostRuntime
             var node = await ApiAddress.ResolveAsync(_node(), _network, network, _time, cancellationToken);
             var (variables, volumes) = await _dependencies.ResolveAsync(
                 pod, specification, node, image, cancellationToken);
+            if (attempt == 0 && VolumeFiller.WantedBy(pod, specification).Any())
+            {
+                _journal.RecordEvent(pod, container, "Warning", "VolumeNotFilled", "With containerd, an empty volume "
+                    + "does not get the image's files at its mount path; copy them with an init container");
+            }
+
             var target = await RemoveOldRunsAsync(sandbox, specification, cancellationToken);
             var stem = directory.PrepareRun(specification.Name, attempt);
             using var pinned = new PinnedPaths(_data);
