@@ -3,6 +3,7 @@ using System.Text.Json;
 using ControlPlane.Api.Errors;
 using ControlPlane.Mesos.Protocol;
 using Google.Protobuf;
+using Microsoft.Net.Http.Headers;
 
 namespace ControlPlane.Mesos.Http;
 
@@ -35,11 +36,24 @@ internal static class MesosCodec
         }
     }
 
-    /// <summary>Returns the media type of the event stream.</summary>
+    /// <summary>
+    /// Returns the media type of the event stream: the one with the higher quality, then the one that is named more
+    /// exactly, then JSON.
+    /// </summary>
     /// <exception cref="ApiException">406 if the client accepts neither.</exception>
-    public static string Negotiate(string accept) =>
-        accept.Length == 0 || accept.Contains(Json) || accept.Contains("/*") ? Json
-        : accept.Contains(Protobuf) ? Protobuf : throw ApiErrors.NotAcceptable($"set Accept to {Json} or {Protobuf}");
+    public static string Negotiate(string accept)
+    {
+        if (string.IsNullOrWhiteSpace(accept)) return Json;
+        var ranges = MediaTypeHeaderValue.TryParseList([accept], out var parsed) ? parsed : [];
+        var best = ((string[])[Json, Protobuf]).MaxBy(RankOf)!;
+        return RankOf(best).Quality > 0 ? best : throw ApiErrors.NotAcceptable($"set Accept to {Json} or {Protobuf}");
+
+        // The most specific range that matches sets a type's quality (RFC 9110, 12.5.1).
+        (double Quality, int Specificity) RankOf(string type) => ((string[])["*/*", "application/*", type]).Index()
+            .SelectMany(pattern => ranges
+                .Where(range => range.MediaType.Equals(pattern.Item, StringComparison.OrdinalIgnoreCase))
+                .Select(range => (range.Quality ?? 1, pattern.Index))).LastOrDefault();
+    }
 
     /// <summary>Returns an event as a RecordIO record.</summary>
     public static byte[] Encode(Event message, string mediaType)

@@ -129,16 +129,18 @@ internal sealed class MesosSession(
     {
         // The last acknowledgment of a group must see the earlier ones.
         await cache.CatchUpAsync(cancellationToken);
-        if (cache.NewLookup()(ack.TaskId.Value) is not { } task) return;
-        var stage = Array.Find(Enum.GetValues<UpdateStage>(), one => task.UuidOf(one) == ack.Uuid);
-        if (stage <= task.Acknowledged) return;
+        if (cache.NewLookup()(ack.TaskId.Value) is not { } task || task.StageOf(ack.Uuid) is not { } stage) return;
         var others = MesosTask.In(task.Pod).Where(other => other.Index != task.Index).ToList();
         var metadata = new JsonObject
         {
             ["uid"] = task.Pod.Metadata.Uid,
             ["annotations"] = new JsonObject { [task.AcknowledgedAnnotation] = $"{stage}" },
         };
-        if (stage == UpdateStage.Terminal)
+        if (stage is UpdateStage.Healthy or UpdateStage.Unhealthy)
+        {
+            metadata["annotations"]![task.HealthCountAnnotation] = $"{task.HealthCount + 1}";
+        }
+        else if (stage == UpdateStage.Terminal)
         {
             // Stop a launch that the agent would keep retrying, and the rest of a failed task's group.
             if (task.Pod.IsAlive && task.Latest().State != TaskState.TaskFinished

@@ -8,12 +8,13 @@ using Google.Protobuf;
 
 namespace ControlPlane.Mesos.Tasks;
 
-/// <summary>The updates of a task, in the order in which they are sent and acknowledged.</summary>
+/// <summary>The updates of a task, in order. <c>Healthy</c> and <c>Unhealthy</c> can alternate.</summary>
 internal enum UpdateStage
 {
     None,
     Running,
     Healthy,
+    Unhealthy,
     Terminal,
 }
 
@@ -29,13 +30,21 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
         Enum.TryParse(Pod.Metadata.Annotations!.GetValueOrDefault(AcknowledgedAnnotation), out UpdateStage stage)
             ? stage : UpdateStage.None;
 
+    public string HealthCountAnnotation => $"controlplane.dev/mesos-health-updates-{Index}";
+
+    /// <summary>The number of acknowledged changes of health, which gives each its own UUID.</summary>
+    public long HealthCount =>
+        long.TryParse(Pod.Metadata.Annotations!.GetValueOrDefault(HealthCountAnnotation), out var count) ? count : 0;
+
     public bool HasExited => Container?.State.Terminated is not null;
 
     private ContainerStatus? Container =>
         Pod.Status.ContainerStatuses.FirstOrDefault(status => status.Name == ContainerName(Index));
 
-    private bool IsHealthy => Container?.Ready == true
-        && Pod.Spec.Containers.Any(one => one.Name == ContainerName(Index) && one.StartupProbe is not null);
+    // Null without a health check, and until its first result that counts.
+    private bool? IsHealthy => Container is { State.Running: not null } and ({ Ready: true } or { Started: true })
+        && Pod.Spec.Containers.Any(one => one.Name == ContainerName(Index) && one.StartupProbe is not null)
+            ? Container.Ready == true : null;
 
     public static string IdAnnotation(int index) => $"controlplane.dev/mesos-task-{index}";
 
@@ -49,10 +58,19 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
 
     public ByteString UuidOf(UpdateStage stage)
     {
-        var bytes = SHA256.HashData(Encoding.UTF8.GetBytes($"{Pod.Metadata.Uid}/{Index}/{stage}"));
+        var repeat = stage is UpdateStage.Healthy or UpdateStage.Unhealthy && HealthCount > 0 ? $"/{HealthCount}" : "";
+        var bytes = SHA256.HashData(Encoding.UTF8.GetBytes($"{Pod.Metadata.Uid}/{Index}/{stage}{repeat}"));
         // The version and variant of a random UUID, which some clients check.
         (bytes[6], bytes[8]) = ((byte)((bytes[6] & 0x0f) | 0x40), (byte)((bytes[8] & 0x3f) | 0x80));
         return ByteString.CopyFrom(bytes, 0, 16);
+    }
+
+    /// <summary>Returns the stage that an acknowledgment advances to, or null if it is unknown or a repeat.</summary>
+    public UpdateStage? StageOf(ByteString uuid)
+    {
+        var stage = Array.Find(Enum.GetValues<UpdateStage>(), one => UuidOf(one) == uuid);
+        return stage > Acknowledged || (stage, Acknowledged) is (UpdateStage.Healthy, UpdateStage.Unhealthy)
+            ? stage : null;
     }
 
     /// <summary>Returns the first update that is not acknowledged, or null.</summary>
@@ -63,8 +81,10 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
         {
             (UpdateStage.None, _) when hasRun => (UpdateStage.Running, Update(TaskState.TaskRunning)),
             (not UpdateStage.Terminal, { } terminal) => (UpdateStage.Terminal, terminal),
-            (UpdateStage.Running, _) when IsHealthy =>
+            (UpdateStage.Running or UpdateStage.Unhealthy, _) when IsHealthy == true =>
                 (UpdateStage.Healthy, Update(TaskState.TaskRunning, Reason.TaskHealthCheckStatusUpdated)),
+            (UpdateStage.Running or UpdateStage.Healthy, _) when IsHealthy == false =>
+                (UpdateStage.Unhealthy, Update(TaskState.TaskRunning, Reason.TaskHealthCheckStatusUpdated)),
             _ => (UpdateStage.None, (TaskUpdate?)null),
         };
         update?.Uuid = UuidOf(stage);
@@ -98,6 +118,11 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
 
         return Container?.State switch
         {
+            // The exit code of a task that was stopped is no result: many handle SIGTERM and exit with 0.
+            { Terminated.Reason: AgentAnnotations.UnhealthyReason } =>
+                Update(TaskState.TaskKilled, null, "The task failed its health check"),
+            { Terminated: not null } when Pod.Status.Reason == "DeadlineExceeded" =>
+                Update(TaskState.TaskFailed, Reason.MaxCompletionTimeReached, "The task exceeded max_completion_time"),
             { Terminated.ExitCode: 0 } when Pod.Status.Reason is null => Update(TaskState.TaskFinished),
             { Terminated: { } failed } => Update(TaskState.TaskFailed,
                 failed.Reason == "OOMKilled" ? Reason.ContainerLimitationMemory : null,
@@ -121,7 +146,12 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
         };
         if (reason is { } cause) update.Reason = cause;
         if (message is not null) update.Message = message;
-        if (IsHealthy && state == TaskState.TaskRunning) update.Healthy = true;
+        if (state == TaskState.TaskRunning && IsHealthy is { } isHealthy) update.Healthy = isHealthy;
+        if (state == TaskState.TaskKilled && Container?.State.Terminated?.Reason == AgentAnnotations.UnhealthyReason)
+        {
+            update.Healthy = false;
+        }
+
         if (Pod.Status.PodIP is not { } address) return update;
         var network = new NetworkInfo { IpAddresses = { new NetworkAddress { IpAddress = address } } };
         update.ContainerStatus = new() { NetworkInfos = { network } };

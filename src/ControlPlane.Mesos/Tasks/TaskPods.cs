@@ -46,7 +46,8 @@ internal static class TaskPods
             Finalizers = [Framework.TrackingFinalizer],
             Annotations = tasks.Index()
                 .ToImmutableDictionary(task => MesosTask.IdAnnotation(task.Index), task => task.Item.TaskId.Value)
-                .Add(RuntimeLabels.Runtime, ImageOf(tasks[0]) is null ? "process" : "images"),
+                .Add(RuntimeLabels.Runtime, ImageOf(tasks[0]) is null ? "process" : "images")
+                .Add(AgentAnnotations.ReportHealth, "true"),
         },
         Spec = new()
         {
@@ -111,15 +112,19 @@ internal static class TaskPods
     private static Probe ProbeOf(HealthCheck check) => new()
     {
         Exec = check.Command is { } command
-            ? new() { Command = [.. ProgramOf(command), .. ArgumentsOf(command, includeProgram: true)] } : null,
+            ? new() { Command = [.. EnvOf(command), .. ProgramOf(command), .. ArgumentsOf(command, true)] } : null,
         HttpGet = check.Http is { } http
             ? new() { Port = http.Port, Path = http.Path, Scheme = http.Scheme.ToUpperInvariant() } : null,
         TcpSocket = check.Tcp is { } tcp ? new(tcp.Port) : null,
         InitialDelaySeconds = WholeSeconds(check.DelaySeconds),
         PeriodSeconds = Math.Max(1, WholeSeconds(check.IntervalSeconds)),
-        TimeoutSeconds = Math.Max(1, WholeSeconds(check.TimeoutSeconds)),
+        TimeoutSeconds = check.TimeoutSeconds == 0 ? int.MaxValue : Math.Max(1, WholeSeconds(check.TimeoutSeconds)),
         FailureThreshold = Math.Max(1, check.ConsecutiveFailures),
     };
+
+    // A probe has no variables of its own.
+    private static ImmutableArray<string> EnvOf(CommandInfo command) => command.Environment?.Variables is [_, ..] all
+        ? ["env", "--", .. all.Select(variable => Literal($"{variable.Name}={variable.Value}"))] : [];
 
     private static ImmutableArray<string> ProgramOf(CommandInfo command) =>
         command.Shell ? ["/bin/sh", "-c", Literal(command.Value)] : command.Value == "" ? [] : [Literal(command.Value)];

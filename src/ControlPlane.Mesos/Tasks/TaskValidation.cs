@@ -35,6 +35,12 @@ internal static class TaskValidation
             "secrets in command.environment are not supported; use a value",
         { Check: not null } => "check is not supported; use health_check",
         { HealthCheck: { Command: null, Http: null, Tcp: null } } => "health_check needs command, http or tcp",
+        { HealthCheck.Command.Value: "" } => "health_check.command.value is required",
+        { HealthCheck.Command.Environment.Variables: { } variables } when variables.Any(one => one.Secret is not null)
+            => "secrets in health_check.command.environment are not supported; use a value",
+        { HealthCheck: { } check } when !(Math.Min(Math.Min(check.DelaySeconds, check.IntervalSeconds),
+            Math.Min(check.TimeoutSeconds, check.GracePeriodSeconds)) >= 0) =>
+            "the seconds of health_check must be 0 or more",
         { Resources.Count: 0 } => "resources is required",
         _ when task.Resources.SelectMany(TaskPods.PortsOf).Skip(DynamicPorts.Count).Any() =>
             "resources has more ports than were offered",

@@ -67,6 +67,7 @@ public sealed class MesosMasterTests : IAsyncDisposable
     [InlineData("bad", Sleep + ",'resources':[{'name':'mem'}]", "not offered in this form")]
     [InlineData("bad", Sleep + ",'resources':[{'name':'mem','scalar':{'value':'NaN'}}]", "not offered in this form")]
     [InlineData("bad", Sleep + ",'resources':[{'name':'mem','scalar':{'value':1e6}}]", "the offer has 8Gi")]
+    [InlineData("bad", Sleep + ",'health_check':{'tcp':{'port':1},'timeout_seconds':-1}", "must be 0 or more")]
     [InlineData("good", Sleep, "is in use")]
     public async Task An_invalid_task_gets_an_error_and_the_others_start(string id, string fields, string message)
     {
@@ -92,6 +93,46 @@ public sealed class MesosMasterTests : IAsyncDisposable
         Report("Pending", "{'waiting':{'reason':'ErrImagePull'}}");
         Assert.Equal(Reason.ContainerLaunchFailed, (await AcknowledgeNextAsync()).Reason);
         Assert.True(_cluster.Api.All<Pod>()[0].Metadata.IsBeingDeleted);
+    }
+
+    [Fact]
+    public async Task Each_change_of_health_is_reported_and_a_task_that_fails_its_check_is_killed()
+    {
+        await LaunchAsync(TaskOf("t", Sleep + """
+            ,'health_check':{'timeout_seconds':0,
+              'command':{'value':'test $A','environment':{'variables':[{'name':'A','value':'1'}]}}}
+            """));
+        var probe = _cluster.Api.All<Pod>()[0].Spec.Containers[0].LivenessProbe!;
+        Assert.Equal(int.MaxValue, probe.TimeoutSeconds);
+        Assert.Equal("env -- A=1 /bin/sh -c test $$A", string.Join(' ', probe.Exec!.Command));
+        Report("Running", "{'running':{}},'started':false,'ready':false");
+        List<TaskUpdate> updates = [await AcknowledgeNextAsync()];
+        foreach (var ready in (string[])["false", "true", "false"])
+        {
+            Report("Running", "{'running':{}},'started':true,'ready':" + ready);
+            updates.Add(await AcknowledgeNextAsync());
+        }
+
+        Report("Succeeded", Exited + ",'exitCode':0,'reason':'Unhealthy'}}");
+        updates.Add(await AcknowledgeNextAsync());
+        Assert.Equal(["TaskRunning ", "TaskRunning False", "TaskRunning True", "TaskRunning False", "TaskKilled False"],
+            updates.Select(update => $"{update.State} {(update.HasHealthy ? update.Healthy : null)}"));
+        Assert.Distinct(updates.Select(update => update.Uuid));
+    }
+
+    [Theory]
+    [InlineData("", MesosCodec.Json)]
+    [InlineData("*/*", MesosCodec.Json)]
+    [InlineData("application/x-protobuf, application/json", MesosCodec.Json)]
+    [InlineData("application/x-protobuf, */*;q=0.1", MesosCodec.Protobuf)]
+    [InlineData("*/*, Application/X-Protobuf", MesosCodec.Protobuf)]
+    [InlineData("application/json;q=0, application/*", MesosCodec.Protobuf)]
+    [InlineData("text/*", null)]
+    [InlineData("application/json;q=0", null)]
+    public void The_stream_has_the_media_type_that_the_client_prefers(string accept, string? expected)
+    {
+        if (expected is not null) Assert.Equal(expected, MesosCodec.Negotiate(accept));
+        else Assert.Equal(406, Assert.Throws<ApiException>(() => MesosCodec.Negotiate(accept)).Status.Code);
     }
 
     [Fact]
