@@ -68,6 +68,12 @@ public static class YamlDocuments
         {
             return ReadYaml(text, file, isUntyped);
         }
+        catch (ManifestException broken) when (Array.FindIndex(
+            text.Split('\n'), line => line.StartsWith("```", StringComparison.Ordinal)) is >= 0 and var at)
+        {
+            throw new ManifestException(
+                file, at + 1, 0, "a Markdown code fence", "keep only the lines between the two fences", broken);
+        }
         catch (ManifestException) when (notJson is not null)
         {
             throw new ManifestException(

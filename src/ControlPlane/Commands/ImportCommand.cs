@@ -20,6 +20,7 @@ internal static class ImportCommand
             "import", "Print manifests for Marathon, Chronos, Metronome, Aurora and Compose files.", """
             controlplane import marathon.json             # the fields that are left out go to standard error
             controlplane import chronos-jobs/             # jobs with parents become a Workflow
+            controlplane import compose.yaml prod.yaml    # merged in this order
             """)
         {
             paths,
@@ -36,9 +37,14 @@ internal static class ImportCommand
                 return ExitCode.Failed;
             }
 
-            terminal.Out.Write(string.Join("---\n", manifests.Select(manifest => YamlDocuments.Write(manifest))));
+            var count = 0;
+            foreach (var manifest in manifests)
+            {
+                terminal.Out.Write((count++ > 0 ? "---\n" : "") + YamlDocuments.Write(manifest));
+            }
+
             foreach (var warning in importer.Warnings.Distinct()) Report("warning", warning);
-            return manifests.Count > 0 ? ExitCode.Success : throw new CommandException(
+            return count > 0 ? ExitCode.Success : throw new CommandException(
                 $"found no app, job or service in {string.Join(", ", parsed.GetValue(paths)!)}");
         });
         return command;

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -20,7 +21,12 @@ internal sealed class Importer(Func<string, string?> environment)
 {
     private static readonly string[] AppFields = ["cmd", "args", "container", "containers", "cpus", "mem", "instances"];
 
-    private readonly OrderedDictionary<string, (JsonObject Manifest, string File)> _manifests = [];
+    // Kubernetes' limit for all annotations of an object, one of which kubectl apply fills with the manifest.
+    private const int AnnotationBytesMax = 256 << 10;
+
+    // As JSON, which takes a fraction of the memory of its nodes.
+    private readonly OrderedDictionary<string, (byte[] Manifest, string File)> _manifests = [];
+    private readonly Dictionary<string, string> _volumeByClaim = [];
     private readonly List<SourceField> _documents = [];
     private readonly List<ImportedJob> _jobs = [];
 
@@ -30,11 +36,13 @@ internal sealed class Importer(Func<string, string?> environment)
     public List<string> Errors { get; } = [];
 
     /// <summary>Adds files, and the JSON and YAML files in directories and their subdirectories.</summary>
+    /// <remarks>A Compose file is merged into the one that is named before it, if it overrides that.</remarks>
     public void AddPaths(IReadOnlyList<string> paths)
     {
         var files = paths.SelectMany(path => !Directory.Exists(path) ? [path]
             : FilesIn(new(path)).Select(file => Path.Join(path, Path.GetRelativePath(path, file)))).Distinct().ToList();
-        var known = files.ToHashSet();
+        var (known, named) = (files.ToHashSet(), paths.ToHashSet());
+        (JsonObject Document, string File)? project = null;
         foreach (var file in files.Except(files.Select(OverrideOf)))
         {
             Try(() =>
@@ -50,11 +58,37 @@ internal sealed class Importer(Func<string, string?> environment)
                 if (known.Contains(OverrideOf(file)))
                 {
                     documents = [.. documents, .. SourceFiles.ReadDocuments(OverrideOf(file))];
-                    if (documents.Count > 1) documents = [documents.Aggregate((a, b) => ComposeMerge.Merge(a, b)!)];
+                    if (documents.Count > 1) documents = [documents.Aggregate((a, b) => Merge(a, b, file))];
                 }
                 else if (File.Exists(OverrideOf(file))) Warnings.Add($"{OverrideOf(file)}: not merged; name it too");
-                foreach (var document in documents) Add(document, file, isOptional: !paths.Contains(file));
+                var single = named.Contains(file) && documents is [JsonObject only] ? only : null;
+                if (single is not null && project is var (lower, first)
+                    && ComposeMerge.Overrides(single, file, lower, first))
+                {
+                    Warnings.Add($"{file}: merged into {first}, and takes precedence over it");
+                    project = (Merge(lower, single, first).AsObject(), first);
+                }
+                else if (single is not null && ComposeImport.Matches(single))
+                {
+                    AddProject();
+                    project = (single, file);
+                }
+                else documents.ForEach(document => Add(document, file, isOptional: !named.Contains(file)));
             });
+        }
+
+        AddProject();
+
+        void AddProject()
+        {
+            if (project is var (document, file)) Add(document, file);
+        }
+
+        // Compose resolves extends in each file, so an override of a service does not reach those that extend it.
+        JsonNode Merge(JsonNode lower, JsonNode upper, string file)
+        {
+            if (lower is JsonObject fields) ComposeMerge.ResolveExtends(fields, file, Warnings);
+            return ComposeMerge.Merge(lower, upper)!;
         }
     }
 
@@ -64,7 +98,7 @@ internal sealed class Importer(Func<string, string?> environment)
         if (document is JsonObject fields && ComposeImport.Matches(fields))
         {
             var compose = new ComposeImport(fields, file, Warnings, environment);
-            Collect(compose.Convert(), file);
+            Collect(compose.Convert(_volumeByClaim), file);
             _documents.Add(compose.Project);
             return;
         }
@@ -75,7 +109,7 @@ internal sealed class Importer(Func<string, string?> environment)
     });
 
     /// <summary>Joins the jobs of all files, warns of the fields that nothing has read, and returns all.</summary>
-    public List<JsonObject> Complete()
+    public IEnumerable<JsonObject> Complete()
     {
         Try(() =>
         {
@@ -86,7 +120,7 @@ internal sealed class Importer(Func<string, string?> environment)
             if (document.Unread.ToList() is [_, ..] paths) document.Warn($"left out: {string.Join(", ", paths)}");
         }
 
-        return [.. _manifests.Values.Select(entry => entry.Manifest)];
+        return _manifests.Values.Select(entry => JsonNode.Parse(entry.Manifest)!.AsObject());
     }
 
     private void Convert(SourceField item, bool isOptional)
@@ -121,11 +155,13 @@ internal sealed class Importer(Func<string, string?> environment)
         foreach (var manifest in manifests)
         {
             var key = $"{manifest.Text("kind")} {manifest.Text("metadata", "name")}";
-            if (_manifests.TryAdd(key, (manifest, file)))
+            var json = Encoding.UTF8.GetBytes(manifest.ToJsonString());
+            if (_manifests.TryAdd(key, (json, file)))
             {
-                Errors.AddRange(ProblemsOf(manifest).Select(problem => $"{file}: the {key} is invalid: {problem}"));
+                Errors.AddRange(ProblemsOf(json).Select(problem => $"{file}: the {key} is invalid: {problem}"));
+                if (ApplyProblemOf(manifest, json) is { } problem) Warnings.Add($"{file}: the {key} {problem}");
             }
-            else if (!JsonNode.DeepEquals(manifest, _manifests[key].Manifest))
+            else if (!JsonNode.DeepEquals(JsonNode.Parse(json), JsonNode.Parse(_manifests[key].Manifest)))
             {
                 Errors.Add($"{file}: {_manifests[key].File} already has a different {key}; rename one, or import "
                     + "them separately for two namespaces");
@@ -133,9 +169,19 @@ internal sealed class Importer(Func<string, string?> environment)
         }
     }
 
-    private static IEnumerable<string> ProblemsOf(JsonObject manifest)
+    // Returns why one of the two kinds of apply rejects a manifest that could be created.
+    private static string? ApplyProblemOf(JsonObject manifest, byte[] json) =>
+        json.Length > AnnotationBytesMax - 1024
+            ? "may be too large for the annotation that a plain apply adds; use: kubectl apply --server-side"
+        : manifest.Items("spec", "template", "spec", "containers").SelectMany(container => container.Items("ports")
+            .CountBy(port => $"{port["containerPort"]}/{port.TextOrNull("protocol") ?? "TCP"}"))
+            .FirstOrDefault(port => port.Value > 1).Key is { } repeated
+            ? $"has the container port {repeated} twice, which apply --server-side rejects; use a plain kubectl apply"
+        : null;
+
+    private static IEnumerable<string> ProblemsOf(byte[] json)
     {
-        var document = JsonNode.Parse(manifest.ToJsonString())!.AsObject();
+        var document = JsonNode.Parse(json)!.AsObject();
         var kind = GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind"));
         var resource = KindTable.Served.All.First(served => served.Kind == kind);
         try

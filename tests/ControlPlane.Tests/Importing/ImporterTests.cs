@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Importing;
@@ -97,8 +98,39 @@ public sealed class ImporterTests
     [InlineData("services: {a: {extends: a}}", "forms a cycle")]
     [InlineData("services: {a: {image: i, command: 'echo \"a'}}", "not closed")]
     [InlineData("{name: a, buildpacks: []}", "controlplane deploy")]
+    [InlineData("services: {a_b: {image: i}, a-b: {image: i}}", "becomes a-b, as the service a_b does")]
+    [InlineData("services: {a: {image: i, volumes: ['db_data:/d']}, b: {image: i, volumes: ['db-data:/d']}}",
+        "would share the claim db-data")]
+    [InlineData("services: {a: {image: i, volumes: [/d, 'a-d:/e']}}", "would share the claim a-d")]
+    [InlineData("services: {a: {ports: [80]}}", "controlplane import BASE OVERRIDE")]
     public void An_error_names_its_cause(string input, string cause) =>
         Assert.Contains(cause, Assert.Single(Import(YamlDocuments.Read(input, "input")[0].Root).Errors));
+
+    [Theory]
+    [InlineData("2100-03-11T17:25:00Z", "America/Los_Angeles", "2100-03-12T01:25:00Z")]
+    [InlineData("2100-07-11T17:25:00.000+02:00", "PST", "2100-07-12T00:25:00Z")]
+    [InlineData("2100-03-11T17:25:00-0500", "GMT+8", "2100-03-11T09:25:00Z")]
+    [InlineData("2100-03-11T17:25:00+02:00", "", "2100-03-11T15:25:00Z")]
+    public void A_Chronos_time_zone_replaces_the_offset_of_the_start(string start, string zone, string first)
+    {
+        var job = Import(new JsonObject
+        {
+            ["name"] = "a",
+            ["command"] = "true",
+            ["schedule"] = $"R/{start}/P1D",
+            ["scheduleTimeZone"] = zone,
+        });
+        var workflow = new TestApi().Create(Workflow.Resource, Assert.Single(job.Manifests)).As<Workflow>();
+        var runs = workflow.CreateClock()!.After(workflow.Metadata.CreationTimestamp);
+        Assert.Equal(first, Timestamps.Format(runs.First()));
+    }
+
+    [Theory]
+    [InlineData("{id: a, cmd: x}")]
+    [InlineData("services: {a: {image: i}}")]
+    public void A_Markdown_fence_is_named(string content) => Assert.Equal(
+        "input:1: a Markdown code fence; keep only the lines between the two fences",
+        Assert.Throws<ManifestException>(() => YamlDocuments.Read($"```\n{content}\n```\n", "input")).Message);
 
     [Fact]
     public void A_no_break_space_draws_a_warning() => Assert.Contains(
@@ -117,7 +149,7 @@ public sealed class ImporterTests
         File.WriteAllText(scratch[".env"], "# note\r\nexport TAG=7 # note\r\n\r\nC=\"$TAG\\n\"\r\nD='$TAG\n#'\nE=\n");
         var importer = new Importer(_ => null);
         importer.AddPaths([scratch.DirectoryPath]);
-        var manifests = importer.Complete();
+        var manifests = importer.Complete().ToList();
 
         Assert.Empty(importer.Errors);
         Assert.Contains(importer.Warnings, line => line.Contains("package.json: left out"));
@@ -150,7 +182,7 @@ public sealed class ImporterTests
     {
         var importer = new Importer(name => name == "SET" ? "${value}" : null);
         importer.Add(document.DeepClone(), "input");
-        return new(importer.Complete(), importer.Warnings, importer.Errors);
+        return new([.. importer.Complete()], importer.Warnings, importer.Errors);
     }
 
     private sealed record Result(List<JsonObject> Manifests, List<string> Warnings, List<string> Errors)

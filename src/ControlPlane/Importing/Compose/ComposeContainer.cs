@@ -36,7 +36,12 @@ internal static class ComposeContainer
     {
         // An unset variable can leave the registry or the tag empty.
         var image = service["image"].Text?.Trim(':', '/') is [_, ..] given ? given : $"localhost/{name}:latest";
-        if (!service["image"].Or(service["build"]).Exists) throw service.Error("has neither image nor build; add one");
+        if (!service["image"].Or(service["build"]).Exists)
+        {
+            throw service.Error("has neither image nor build; add one, or if this file overrides another, name both: "
+                + "controlplane import BASE OVERRIDE");
+        }
+
         service["build"].LeaveOut($"nothing is built; build {image}, then push it or run: controlplane image load");
         return image;
     }
@@ -50,20 +55,27 @@ internal static class ComposeContainer
 
     private static void ReadEnvironment(ImportedContainer main, SourceField service, ComposeVariables variables)
     {
+        var (own, ofFiles) = (new OrderedDictionary<string, string?>(), new OrderedDictionary<string, string>());
+        foreach (var (name, value, field) in service["environment"].Pairs())
+        {
+            if ((own[name] = value ?? variables[name]) is not null) continue;
+            field.Warn($"left out: the variable {name} is not set; export it, or set it in .env");
+        }
+
         foreach (var file in service["env_file"].Items)
         {
             var path = SourceFiles.Beside(file.File, (file.IsObject ? file["path"] : file).Required);
-            var values = variables.ReadFile(file, path);
-            if (values is null) file.LeaveOut($"{path} is missing or too large");
-            else file.Warn($"the manifests contain the variables of {path}");
-            foreach (var (name, value) in values ?? []) main.SetVariable(name, value);
+            var isOptional = file.IsObject && file["required"].Flag == false && !Path.Exists(path);
+            var isRaw = file.IsObject && file["format"].OneOf("raw") is not null;
+            var values = variables.ReadFile(file, path, own, ofFiles, isRaw);
+            if (values is not null) file.Warn($"the manifests contain the variables of {path}");
+            else if (!isOptional) file.LeaveOut($"{path} is missing or too large");
+            foreach (var (name, value) in values ?? []) ofFiles[name] = value;
         }
 
-        foreach (var (name, value, field) in service["environment"].Pairs())
-        {
-            if ((value ?? variables[name]) is { } known) main.SetVariable(name, known);
-            else field.Warn($"left out: the variable {name} is not set; export it, or set it in .env");
-        }
+        // A variable that environment lists without a value hides the one from a file.
+        foreach (var (name, value) in ofFiles.Where(one => !own.ContainsKey(one.Key))) main.SetVariable(name, value);
+        foreach (var (name, value) in own.Where(one => one.Value is not null)) main.SetVariable(name, value);
     }
 
     private static void ReadResources(ImportedContainer main, SourceField service)

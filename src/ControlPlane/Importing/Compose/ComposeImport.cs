@@ -10,11 +10,14 @@ namespace ControlPlane.Importing.Compose;
 /// <summary>Converts the services of a Compose file to Deployments, DaemonSets and Jobs.</summary>
 internal sealed partial class ComposeImport
 {
-    // A Job can start before the services that it depends on. With backoff, these retries span ten minutes.
+    public const string ProjectNameVariable = "COMPOSE_PROJECT_NAME";
+
+    // A dependency that has only started may not listen or resolve yet. With backoff, these retries span ten minutes.
     private const int DependentRetries = 6;
 
     private readonly ComposeVariables _variables;
     private readonly List<SourceField> _services;
+    private readonly string? _projectName;
 
     /// <param name="environment">Looks up a variable. It takes precedence over the <c>.env</c> beside the file.</param>
     public ComposeImport(
@@ -23,8 +26,13 @@ internal sealed partial class ComposeImport
         ComposeMerge.ResolveExtends(document, file, warnings);
         var path = SourceFiles.Beside(file, ".env");
         var defaults = new ComposeVariables(environment).ReadFile(new(null, file, warnings), path);
-        _variables = new(name => environment(name) ?? defaults?.GetValueOrDefault(name));
+        _variables = new(name => environment(name) ?? defaults?.GetValueOrDefault(name)
+            ?? (name == ProjectNameVariable ? _projectName : null));
         Project = new(document, file, warnings) { Interpolate = _variables.Substitute };
+        var project = (Project["name"].IsObject ? null : Project["name"].Text)
+            ?? Path.GetFileName(Path.GetDirectoryName(Path.GetFullPath(file)));
+        _projectName = string.Concat($"{project}".ToLowerInvariant()
+            .Where(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_')).TrimStart('-', '_');
         _services = ComposeMerge.ServicesOf(document) != document ? Project["services"].Members
             : Project.Members.FindAll(member => member.IsObject && !member.Name.StartsWith("x-"));
     }
@@ -36,27 +44,28 @@ internal sealed partial class ComposeImport
         || document.All(member => member.Value is JsonObject || member.Key == "version")
         && document.Any(member => (member.Value.At("image") ?? member.Value.At("build")) is not null);
 
-    public List<JsonObject> Convert()
+    /// <param name="volumeByClaim">See <see cref="ComposeMounts"/>.</param>
+    public IEnumerable<JsonObject> Convert(Dictionary<string, string> volumeByClaim)
     {
         Project["include"].LeaveOut("import those files too");
         Project["networks"].LeaveOut("all pods share one network; separate them with a NetworkPolicy");
+        // They only hold YAML anchors, whose content is converted where it is used.
+        foreach (var extension in Project.Members.Where(member => member.Name.StartsWith("x-"))) extension.MarkRead();
         var aliases = _services.SelectMany(service => service["links"].Items).ToLookup(
             link => link.Required.Split(':')[0], link => link.Required.Split(':')[^1]);
-        var conditions = _services.Select(service => service["depends_on"]).SelectMany(all => all.IsObject
-            ? all.Members.Select(one => (one.Name, one["condition"].Text))
-            : all.Texts.Select(name => (Name: name, Text: (string?)null))).ToLookup(one => one.Name, one => one.Text);
-        foreach (var link in _services.SelectMany(service => service["links"].Items))
+        var (order, owners) = (new ComposeStartOrder(_services), new Dictionary<string, SourceField>());
+        if (_services.Find(service => !owners.TryAdd(NameFor(service.Name), service)) is { } twin)
         {
-            if (!_services.Exists(one => one.Name == link.Required.Split(':')[0])) link.LeaveOut("no such service");
+            var name = NameFor(twin.Name);
+            throw twin.Error($"becomes {name}, as the service {owners[name].Name} does; rename one");
         }
 
-        var manifests = new List<JsonObject>();
-        var owners = _services.ToLookup(service => NameFor(service.Name))
-            .ToDictionary(one => one.Key, Enumerable.First);
-        foreach (var service in _services)
+        foreach (var service in order.Sorted())
         {
             var main = ComposeContainer.Add(new(NameFor(service.Name), service), service, _variables);
-            manifests.AddRange(new ComposeMounts(main, Project, _variables).Read(service));
+            var isSingle = !"global".Equals(service["deploy"]["mode"].Text, StringComparison.OrdinalIgnoreCase)
+                && ReplicasOf(service) <= 1;
+            var manifests = new ComposeMounts(main, Project, _variables, volumeByClaim, isSingle).Read(service);
             foreach (var manifest in ComposeNetwork.Read(main, service, aliases[service.Name]))
             {
                 var name = manifest.Text("metadata", "name");
@@ -65,39 +74,50 @@ internal sealed partial class ComposeImport
             }
 
             ReadPlacement(main.Pod, service["deploy"]["placement"]);
-            service["depends_on"].LeaveOut("all services start at once, and restart until what they need is there");
-            manifests.Add(ToWorkload(main.Pod, service, [.. conditions[service.Name]]));
+            order.Read(service, main.Pod);
+            var isActive = IsActive(service);
+            var workload = ToWorkload(main.Pod, service, order, isActive);
+            order.Record(service, workload, isActive && ReplicasOf(service) > 0);
             foreach (var (key, value, field) in service["labels"].Pairs().Concat(service["deploy"]["labels"].Pairs()))
             {
-                manifests[^1].Annotate(key, value ?? "", field);
+                workload.Annotate(key, value ?? "", field);
             }
-        }
 
-        return manifests;
+            foreach (var manifest in manifests.Append(workload)) yield return manifest;
+        }
     }
 
-    /// <param name="conditions">What each dependent service waits for.</param>
-    private JsonObject ToWorkload(ImportedPod pod, SourceField service, List<string?> conditions)
+    private static long ReplicasOf(SourceField service) => service["deploy"]["mode"].Text == "global" ? 1
+        : service["deploy"]["replicas"].Or(service["scale"]).Integer ?? 1;
+
+    private static JsonObject ToWorkload(ImportedPod pod, SourceField service, ComposeStartOrder order, bool isActive)
     {
-        var deploy = service["deploy"];
-        var (restart, isActive) = (deploy["restart_policy"]["condition"].Or(service["restart"]), IsActive(service));
+        var (deploy, replicas) = (service["deploy"], ReplicasOf(service));
+        var restart = deploy["restart_policy"]["condition"].Or(service["restart"]);
         var policy = restart.Text?.Split(':', 2);
         var mode = deploy["mode"].OneOf("replicated", "global", "replicated-job");
         var isDaemon = mode == "global" && isActive;
-        var replicas = isDaemon ? null : (long?)(deploy["replicas"].Or(service["scale"]).Integer ?? 1);
-        if (!isDaemon && (mode == "replicated-job" || conditions.Contains("service_completed_successfully")
-            || (policy is ["no" or "none" or "on-failure", ..] && conditions.Count == 0 && !service["ports"].Exists)))
+        var isJob = !isDaemon && (mode == "replicated-job" || order.MustComplete(service)
+            || (policy is ["no" or "none"] && !order.HasDependents(service) && !service["ports"].Exists));
+        // With these policies, the previous import may have made a Job of it.
+        if (isJob || policy is ["no" or "none" or "on-failure", ..]) pod.ReplaceEarlierJobs();
+        if (isJob)
         {
             if (policy is not (["no" or "none"] or ["on-failure", ..])) restart.LeaveOut("a Job runs only once");
             var retries = policy is not ["on-failure", .. var limit]
-                ? service["depends_on"].Exists ? DependentRetries : 0
+                ? order.CanStartEarly(service) ? DependentRetries : 0
                 : limit is not [var text] ? deploy["restart_policy"]["max_attempts"].Integer ?? int.MaxValue
                 : int.TryParse(text, out var count) ? count : throw restart.Invalid("must be like on-failure:3");
-            return NewManifest("batch/v1", "Job", pod.Name, Map(("completions", replicas), ("parallelism", replicas),
+            return NewJob(pod.Name, Map(("completions", replicas), ("parallelism", replicas),
                 ("backoffLimit", retries), ("suspend", isActive ? null : true), ("template", pod.ToTemplate("Never"))));
         }
 
-        if (policy is not ["always" or "unless-stopped" or "any"]) restart.LeaveOut("a server is always restarted");
+        if (policy is not ["always" or "unless-stopped" or "any"])
+        {
+            restart.LeaveOut("it is restarted after every exit, also with 0; to run it once, set deploy.mode: "
+                + "replicated-job");
+        }
+
         if (isDaemon) return pod.ToWorkload("DaemonSet", null);
         // By default, Compose stops a container before it starts the next, which protects its volumes.
         var overlaps = deploy["update_config"]["order"].OneOf("start-first", "stop-first") == "start-first";

@@ -16,21 +16,45 @@ internal static class ComposeMerge
     /// <summary>Returns a copy in which maps are merged, lists are joined and other values are replaced.</summary>
     public static JsonNode? Merge(JsonNode? lower, JsonNode? upper, string name = "")
     {
-        if (name is "environment" or "labels" or "sysctls" or "depends_on" or "networks")
+        (lower, upper) = name switch
         {
-            (lower, upper) = (AsMap(lower), AsMap(upper));
-        }
-
+            "environment" or "labels" or "sysctls" or "networks" => (AsMap(lower), AsMap(upper)),
+            "depends_on" => (AsConditions(lower), AsConditions(upper)),
+            "extra_hosts" => (AsList(lower), AsList(upper)),
+            _ => (lower, upper),
+        };
         return (lower, upper) switch
         {
             (JsonObject under, JsonObject over) => new JsonObject(under.Concat(over).Select(member => member.Key)
-                .Distinct().Select(key => KeyValuePair.Create(key, Merge(under[key], over[key], key)))),
+                .Distinct().Select(key => KeyValuePair.Create(
+                    key, IsUnsetBy(over, key) ? null : Merge(under[key], over[key], key)))),
+            (JsonArray under, JsonArray over) when name == "volumes" => new JsonArray(
+                [.. under.ExceptBy(over.Select(TargetOf), TargetOf).Concat(over).Select(item => item?.DeepClone())]),
             (JsonArray or JsonValue, JsonArray or JsonValue) when name is "env_file" or "dns" or "dns_search" or "tmpfs"
                 || (lower is JsonArray && name is not ("command" or "entrypoint" or "test")) =>
                 new JsonArray([.. ItemsOf(lower).Concat(ItemsOf(upper))
                     .DistinctBy(item => item?.ToJsonString()).Select(item => item?.DeepClone())]),
             _ => (upper ?? lower)?.DeepClone(),
         };
+
+        // Elsewhere, null keeps the lower value.
+        bool IsUnsetBy(JsonObject over, string key) => over.ContainsKey(key) && over[key] is null
+            && (name is "environment" or "labels" || key is "command" or "entrypoint");
+    }
+
+    /// <summary>Returns whether a file that is named after a Compose file overrides it, as with <c>-f</c>.</summary>
+    public static bool Overrides(JsonObject upper, string upperFile, JsonObject lower, string lowerFile)
+    {
+        if (DirectoryOf(upperFile) == DirectoryOf(lowerFile))
+        {
+            return ComposeImport.Matches(upper) || upper.All(member => member.Key.StartsWith("x-")
+                || member.Key is "version" or "name" or "volumes" or "networks" or "secrets" or "configs");
+        }
+
+        return upper.Object("services")?.Any(service => ServicesOf(lower).Has(service.Key)
+            && (service.Value.At("image") ?? service.Value.At("build") ?? service.Value.At("extends")) is null) == true;
+
+        static string? DirectoryOf(string file) => Path.GetDirectoryName(Path.GetFullPath(file));
     }
 
     /// <summary>Replaces each service that extends another one with the merged service.</summary>
@@ -67,6 +91,17 @@ internal static class ComposeMerge
     }
 
     private static JsonNode?[] ItemsOf(JsonNode node) => node is JsonArray items ? [.. items] : [node];
+
+    // A colon also occurs in ${NAME:-default}, but only a path starts with a slash.
+    private static string TargetOf(JsonNode? volume) => (volume is JsonObject ? volume.Text("target")
+        : $"{volume}".Split(':').LastOrDefault(part => part.StartsWith('/')) ?? $"{volume}").TrimEnd('/');
+
+    private static JsonNode? AsConditions(JsonNode? node) => node is not JsonArray items ? node
+        : new JsonObject(items.Select(item => $"{item}").Distinct().Select(name =>
+            KeyValuePair.Create(name, (JsonNode?)new JsonObject { ["condition"] = "service_started" })));
+
+    private static JsonNode? AsList(JsonNode? node) => node is not JsonObject hosts ? node
+        : new JsonArray([.. hosts.Select(host => (JsonNode)$"{host.Key}={host.Value}")]);
 
     private static JsonNode? AsMap(JsonNode? node) => node is not JsonArray items ? node
         : new JsonObject(items.Select(item => $"{item}".Split('=', 2)).GroupBy(pair => pair[0])

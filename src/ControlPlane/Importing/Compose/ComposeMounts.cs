@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
 using static ControlPlane.Importing.Pods.ManifestParts;
@@ -9,14 +10,23 @@ using static ControlPlane.Importing.Pods.ManifestParts;
 namespace ControlPlane.Importing.Compose;
 
 /// <summary>Converts the volumes, secrets and configs of a Compose service.</summary>
-internal sealed class ComposeMounts(ImportedContainer main, SourceField project, ComposeVariables variables)
+/// <param name="volumeByClaim">Docker's name of the volume behind each claim so far, in all imported files.</param>
+/// <param name="isSingle">Whether the service has at most one container.</param>
+internal sealed class ComposeMounts(ImportedContainer main, SourceField project, ComposeVariables variables,
+    Dictionary<string, string> volumeByClaim, bool isSingle)
 {
     private const string Key = "content";
+
+    // A mounted file is not updated in a running container, so a change of this hash replaces the pod.
+    private const string FilesHash = "controlplane.dev/files-hash";
 
     // Compose has no size, and a claim needs one.
     private const string ClaimSize = "1Gi";
 
     private readonly List<JsonObject> _manifests = [];
+    private readonly List<string> _filled = [];
+
+    private string? ProjectName => variables[ComposeImport.ProjectNameVariable];
 
     /// <summary>Returns the claims, ConfigMaps and Secrets that the mounts refer to.</summary>
     public List<JsonObject> Read(SourceField service)
@@ -31,6 +41,10 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         if (service["shm_size"].SizeBytes() is { } size) MountMemory("/dev/shm", size);
         foreach (var secret in service["secrets"].Items) ReadFile(secret, project["secrets"], isSecret: true);
         foreach (var config in service["configs"].Items) ReadFile(config, project["configs"], isSecret: false);
+        var filled = string.Join(',', _filled.Distinct());
+        if (filled.Length > 0) main.Pod.Annotations[AgentAnnotations.FillVolumes] = filled;
+        var files = string.Concat(_manifests.Where(one => !one.Has("spec")).Select(file => file.ToJsonString()));
+        if (files.Length > 0) main.Pod.Annotations[FilesHash] = HashOf(files);
         return _manifests;
     }
 
@@ -48,8 +62,12 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         else if (volume.Required.Split(':') is [var source, ['/', ..] target, .. var rest])
         {
             var options = rest.SelectMany(list => list.Split(',')).ToList();
-            if (options.Except(["ro", "rw"]).Any()) volume.Warn("left out: its options other than ro and rw");
-            Mount(volume, source, target, options.Contains("ro"));
+            if (options.Except(["ro", "rw", "nocopy"]).Any())
+            {
+                volume.Warn("left out: its options other than ro, rw and nocopy");
+            }
+
+            Mount(volume, source, target, options.Contains("ro"), isFilled: !options.Contains("nocopy"));
         }
         else if (volume.Required.Contains(':')) volume.LeaveOut("its target is not an absolute path");
         else Mount(volume, "", volume.Required, isReadOnly: false);
@@ -60,12 +78,17 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         var (type, source, target) = (volume["type"].Text, volume["source"].Text ?? "", volume["target"].Required);
         var isReadOnly = type != "tmpfs" && volume["read_only"].Flag == true;
         if (type == "tmpfs") MountMemory(target, volume["tmpfs"]["size"].SizeBytes());
-        else if (type is null or "volume") Mount(volume, source, target, isReadOnly, volume["volume"]["subpath"].Text);
+        else if (type is null or "volume")
+        {
+            var options = volume["volume"];
+            Mount(volume, source, target, isReadOnly, options["nocopy"].Flag != true, options["subpath"].Text);
+        }
         else if (type == "bind") Mount(volume, Path.Combine(".", source), target, isReadOnly);
         else volume.LeaveOut($"the type {type} is not converted");
     }
 
-    private void Mount(SourceField volume, string source, string target, bool isReadOnly, string? subPath = null)
+    private void Mount(
+        SourceField volume, string source, string target, bool isReadOnly, bool isFilled = true, string? subPath = null)
     {
         if (source is ['.' or '~', ..])
         {
@@ -75,11 +98,38 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
 
         var name = source switch
         {
-            "" => main.Pod.AddVolume(null, "emptyDir", []),
-            ['/', ..] => main.Pod.AddVolume(null, "hostPath", Map(("path", source))),
-            _ => main.Pod.AddVolume(source, "persistentVolumeClaim", Map(("claimName", AddClaim(source)))),
+            "" => AddAnonymousVolume(volume, target),
+            ['/', ..] => AddHostPath(volume, source),
+            _ => AddNamedVolume(volume, source),
         };
         main.Mount(name, target, isReadOnly, subPath);
+        if (isFilled && subPath is null && source is not ['/', ..]) _filled.Add(name);
+    }
+
+    // Compose keeps an anonymous volume when it recreates the container, but gives each replica its own.
+    private string AddAnonymousVolume(SourceField volume, string target)
+    {
+        if (isSingle)
+        {
+            var (service, path) = (main.Pod.Name, target.TrimEnd('/'));
+            return AddClaim(volume, NameFor($"{service}-{path}"), $"{path} of {ProjectName}_{service}");
+        }
+
+        volume.Warn("each replica's data is deleted with its pod, also in an update; to keep it, use a named volume");
+        return main.Pod.AddVolume(null, "emptyDir", []);
+    }
+
+    // It stays a host path, because a cluster on the importing host has the app's data there.
+    private string AddHostPath(SourceField volume, string path)
+    {
+        if (volume.Mentions("$") && ((string[])["PWD", "HOME"]).Any(name =>
+            variables[name]?.TrimEnd('/') is [_, ..] local && $"{path}/".StartsWith($"{local}/")))
+        {
+            volume.Warn($"mounts {path} of the pod's node, which may be another host than this one; put it in the "
+                + "image, or use a named volume");
+        }
+
+        return main.Pod.AddVolume(null, "hostPath", Map(("path", path)));
     }
 
     private void MountProjectPath(SourceField volume, string path, string target)
@@ -100,19 +150,31 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     private void MountMemory(string target, decimal? sizeBytes) => main.Mount(main.Pod.AddVolume(
         null, "emptyDir", Map(("medium", "Memory"), ("sizeLimit", ImportedContainer.Bytes(sizeBytes)))), target);
 
-    private string AddClaim(string id)
+    // The claim's name must not change between releases, or an app that is imported again would lose its data.
+    private string AddNamedVolume(SourceField volume, string id)
     {
         var declared = project["volumes"][id];
-        var name = NameOf(declared);
-        if (declared["external"].IsObject || declared["external"].Flag == true)
+        var isExternal = declared["external"].IsObject || declared["external"].Flag == true;
+        if (isExternal) declared["external"].Warn($"create the PersistentVolumeClaim {NameOf(declared)}");
+        return AddClaim(
+            volume, NameOf(declared), GivenNameOf(declared) ?? (isExternal ? id : $"{ProjectName}_{id}"), isExternal);
+    }
+
+    private string AddClaim(SourceField volume, string name, string dockerName, bool isExternal = false)
+    {
+        if (!volumeByClaim.TryAdd(name, dockerName) && volumeByClaim[name] != dockerName)
         {
-            declared["external"].Warn($"create the PersistentVolumeClaim {name}");
-            return name;
+            throw volume.Error($"the volumes {volumeByClaim[name]} and {dockerName} would share the claim {name}; "
+                + "set another name: for one under volumes, or the same name: for both to share it");
         }
 
-        _manifests.Add(NewManifest("v1", "PersistentVolumeClaim", name,
-            Map(("accessModes", ListOf("ReadWriteOnce")), ("resources.requests.storage", ClaimSize))));
-        return name;
+        if (!isExternal)
+        {
+            _manifests.Add(NewManifest("v1", "PersistentVolumeClaim", name,
+                Map(("accessModes", ListOf("ReadWriteOnce")), ("resources.requests.storage", ClaimSize))));
+        }
+
+        return main.Pod.AddVolume(name, "persistentVolumeClaim", Map(("claimName", name)));
     }
 
     private void ReadFile(SourceField use, SourceField declarations, bool isSecret)
@@ -146,6 +208,8 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         return content;
     }
 
-    private static string NameOf(SourceField declared) =>
-        NameFor((declared["external"].IsObject ? declared["external"] : declared)["name"].Text ?? declared.Name);
+    private static string NameOf(SourceField declared) => NameFor(GivenNameOf(declared) ?? declared.Name);
+
+    private static string? GivenNameOf(SourceField declared) =>
+        (declared["external"].IsObject ? declared["external"] : declared)["name"].Text;
 }

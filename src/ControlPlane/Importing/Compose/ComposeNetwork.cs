@@ -36,8 +36,13 @@ internal static partial class ComposeNetwork
         if (mode.Text == "host") return services;
         var published = service["ports"].Items.Concat(service["expose"].Items).SelectMany(port => ReadPort(main, port))
             .DistinctBy(port => port.ToJsonString()).ToList();
+        // Server-side apply identifies a port by its number and protocol, so omit those that a host port repeats.
+        var bound = main.Json.Items("ports").Where(port => port.Has("hostPort")).Select(KeyOf).ToHashSet();
+        (main.Json["ports"] as JsonArray)?.RemoveAll(port => port!["hostPort"] is null && bound.Contains(KeyOf(port)));
         return published.Count == 0 ? services
             : [.. services, pod.ToService($"{pod.Name}-published", published).Set("spec.type", "LoadBalancer")];
+
+        static string KeyOf(JsonNode port) => $"{port["containerPort"]}/{port["protocol"]}";
     }
 
     // Returns the ports for the load balancer.
@@ -94,8 +99,10 @@ internal static partial class ComposeNetwork
                 && IPAddress.TryParse(text.Trim(), out var address)
                 && ObjectNames.Dns1123SubdomainProblem(host.ToLowerInvariant()) is null)
             {
-                pod.Spec.Include(
-                    "hostAliases", Map(("ip", $"{address}"), ("hostnames", ListOf(host.ToLowerInvariant()))));
+                // Server-side apply identifies an alias by its address.
+                var alias = pod.Spec.Items("hostAliases").FirstOrDefault(one => one.Text("ip") == $"{address}");
+                if (alias is null) pod.Spec.Include("hostAliases", alias = Map(("ip", $"{address}")));
+                alias.Include("hostnames", host.ToLowerInvariant());
             }
             else field.LeaveOut("a host alias needs a DNS name and an IP address");
         }

@@ -24,14 +24,20 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
 
     /// <summary>Returns the variables of an env file in order, or null if the file cannot be read.</summary>
     /// <param name="field">Where to report problems.</param>
-    public OrderedDictionary<string, string>? ReadFile(SourceField field, string path)
+    /// <param name="overrides">Variables that take precedence over the file's own in a reference.</param>
+    /// <param name="earlier">The variables of earlier files, which have the lowest precedence.</param>
+    /// <param name="isRaw">Whether values are literal, including their quotes and comments.</param>
+    public OrderedDictionary<string, string>? ReadFile(SourceField field, string path,
+        IReadOnlyDictionary<string, string?>? overrides = null, IReadOnlyDictionary<string, string>? earlier = null,
+        bool isRaw = false)
     {
         if (SourceFiles.ReadReferenced(path) is not { } content) return null;
         if (!TextEncodings.TryDecode(content, out var text)) throw field.Error($"save {path} as UTF-8");
         text = text.TrimStart('\uFEFF').Replace("\r\n", "\n");
         var values = new OrderedDictionary<string, string>();
-        var known = new ComposeVariables(name => lookup(name) ?? values.GetValueOrDefault(name));
-        foreach (Match line in EnvLine().Matches(text))
+        var known = new ComposeVariables(name => lookup(name) ?? overrides?.GetValueOrDefault(name)
+            ?? values.GetValueOrDefault(name) ?? earlier?.GetValueOrDefault(name));
+        foreach (Match line in (isRaw ? RawLine() : EnvLine()).Matches(text))
         {
             if (line.Groups["invalid"].Success)
             {
@@ -41,6 +47,7 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
             if (line.Groups["name"].Value is not [_, ..] name) continue;
             var value = !line.Groups["value"].Success ? lookup(name) : line.Groups["value"].Value switch
             {
+                var raw when isRaw => raw,
                 ['\'', .. var quoted, _] => quoted.Replace(@"\'", "'"),
                 ['"', .. var quoted, _] => known.Substitute(field, Escape().Replace(quoted, Unescape)),
                 var plain => known.Substitute(field, plain.Split(" #")[0].Trim()),
@@ -87,6 +94,9 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
         [\ \t]* (\#.*)? $ | ^(?<invalid>.+)
         """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Multiline)]
     private static partial Regex EnvLine();
+
+    [GeneratedRegex(@"^[ \t]*(#.*|(?<name>[^=\s]+)(=(?<value>.*))?)?$|^(?<invalid>.+)", RegexOptions.Multiline)]
+    private static partial Regex RawLine();
 
     [GeneratedRegex("""\\[nrt$"\\]""")]
     private static partial Regex Escape();

@@ -44,9 +44,10 @@ internal sealed partial class AuroraImport
     private JsonObject ToJob(long instances)
     {
         var failures = _job["max_task_failures"] is { Text: not "-1" } limit ? limit.Integer ?? 1 : int.MaxValue;
+        if (_job["cron_schedule"].Text is null) _pod.ReplaceEarlierJobs();
         var spec = Map(("completionMode", "Indexed"), ("completions", instances), ("parallelism", instances),
             ("backoffLimitPerIndex", Math.Max(0, failures - 1)), ("template", _pod.ToTemplate("Never")));
-        if (_job["cron_schedule"].Text is null) return NewManifest("batch/v1", "Job", _pod.Name, spec);
+        if (_job["cron_schedule"].Text is null) return NewJob(_pod.Name, spec);
         var policy = _job["cron_collision_policy"].Or(_job["cron_policy"])
             .OneOf("KILL_EXISTING", "CANCEL_NEW", "RUN_OVERLAP");
         return NewManifest("batch/v1", "CronJob", _pod.Name, Map(("schedule", TaskFields.CronOf(_job["cron_schedule"])),

@@ -43,7 +43,8 @@ internal static partial class ChronosImport
             ("activeDeadlineSeconds", job["maxCompletionTime"].Seconds is > 0 and var limit ? limit : null),
             ("template", pod.ToTemplate("Never")));
         List<JsonObject> schedules = job["schedule"].Text is null ? [] : [ScheduleOf(job)];
-        return new(job["name"], spec, job["parents"].Items, schedules, [job["description"], job["ownerName"]])
+        return new(
+            job["name"], spec.ToJsonString(), job["parents"].Items, schedules, [job["description"], job["ownerName"]])
         {
             IsDisabled = job["disabled"].Flag == true,
         };
@@ -84,10 +85,16 @@ internal static partial class ChronosImport
             job["schedule"].Warn("its runs count from its start, and those in the past are not made up for");
         }
 
-        return Map(("schedule", schedule), ("timeZone", job["scheduleTimeZone"].Text),
+        // Chronos keeps the time of day that the start has, and replaces its offset with the zone.
+        var zone = JavaTimeZones.NameOf(job["scheduleTimeZone"].Text?.Trim());
+        if (zone is not null) schedule = StartOffset().Replace(schedule, "");
+        return Map(("schedule", schedule), ("timeZone", zone),
             ("startingDeadlineSeconds", (30 * late.Months + late.Days) * SecondsPerDay + late.Seconds),
             ("concurrencyPolicy", job["concurrent"].Flag == true ? "Allow" : "Forbid"));
     }
+
+    [GeneratedRegex(@"(?<=\AR[^/]*/[^/]*T[0-9:.]+)(Z|[+-][0-9:]+)(?=/)")]
+    private static partial Regex StartOffset();
 
     // After an operator or an assignment, the first argument would run as a command. A comment would swallow it.
     [GeneratedRegex(@"(\A|[;&|\n])[ \t]*(\w+=\S*[ \t]+)*[^\s;&|#=]+([ \t][^;&|#\n]*)?\z", RegexOptions.NonBacktracking)]

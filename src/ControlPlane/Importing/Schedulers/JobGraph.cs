@@ -7,12 +7,12 @@ using static ControlPlane.Importing.Pods.ManifestParts;
 namespace ControlPlane.Importing.Schedulers;
 
 /// <summary>A Chronos or Metronome job, before it is joined with the jobs that it depends on.</summary>
-/// <param name="Spec">The spec of a Job.</param>
+/// <param name="Spec">The spec of a Job in JSON, which takes a fraction of the memory of its nodes.</param>
 /// <param name="Parents">The fields with the IDs of the jobs that it runs after.</param>
 /// <param name="Schedules">For each schedule, the fields that CronJobs and Workflows share.</param>
 /// <param name="Labels">The fields to keep as annotations.</param>
 internal sealed record ImportedJob(
-    SourceField Id, JsonObject Spec, List<SourceField> Parents, List<JsonObject> Schedules, List<SourceField> Labels)
+    SourceField Id, string Spec, List<SourceField> Parents, List<JsonObject> Schedules, List<SourceField> Labels)
 {
     public string Name { get; } = NameFor(Id.Required);
 
@@ -64,12 +64,13 @@ internal static class JobGraph
             job.Id.Warn($"is disabled, so the whole Workflow {root.Name} is suspended");
         }
 
-        foreach (var (index, spec) in root.Schedules.DefaultIfEmpty([]).Index())
+        foreach (var (index, schedule) in root.Schedules.DefaultIfEmpty([]).Index())
         {
+            var spec = schedule.DeepClone().AsObject();
             var name = index == 0 ? root.Name : NameFor($"{root.Name}-{index + 1}");
             if (missing.Count > 0 || group.Exists(job => job.IsDisabled)) spec["suspend"] = true;
             var manifest = group.Count == 1 && spec.Text("schedule") is [not 'R', ..]
-                ? NewManifest("batch/v1", "CronJob", name, spec.Set("jobTemplate.spec", root.Spec.DeepClone()))
+                ? NewManifest("batch/v1", "CronJob", name, spec.Set("jobTemplate.spec", JsonNode.Parse(root.Spec)))
                 : NewManifest("controlplane.dev/v1", "Workflow", name, spec.Set("steps", ListOf(group.Select(StepOf))));
             foreach (var (job, label) in group.SelectMany(job => job.Labels, (job, label) => (job, label)))
             {
@@ -81,7 +82,7 @@ internal static class JobGraph
 
         JsonObject StepOf(ImportedJob job) => Map(("name", job.Name),
             ("after", Words(job.Parents.Except(missing).Select(parent => NameFor(parent.Required)))),
-            ("job", job.Spec.DeepClone()));
+            ("job", JsonNode.Parse(job.Spec)));
     }
 
     private static string ScheduleOf(ImportedJob job) =>

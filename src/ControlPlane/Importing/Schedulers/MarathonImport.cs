@@ -12,13 +12,13 @@ internal static class MarathonImport
     public static bool IsGroup(SourceField item) => item["apps"].Or(item["groups"]).Or(item["pods"]).IsList;
 
     /// <param name="parent">The ID of the enclosing group.</param>
-    public static List<JsonObject> Convert(SourceField item, string parent = "/")
+    public static IEnumerable<JsonObject> Convert(SourceField item, string parent = "/")
     {
         var id = Path.Combine(parent, IsGroup(item) ? item["id"].Text ?? "" : item["id"].Required);
         item["dependencies"].LeaveOut("all workloads start at once, and restart until what they need is there");
         if (!IsGroup(item)) return item["containers"].Exists ? ConvertPod(item, id) : ConvertApp(item, id);
-        return [.. item["apps"].Items.Concat(item["pods"].Items).Concat(item["groups"].Items)
-            .SelectMany(member => Convert(member, id))];
+        return item["apps"].Items.Concat(item["pods"].Items).Concat(item["groups"].Items)
+            .SelectMany(member => Convert(member, id));
     }
 
     private static List<JsonObject> ConvertApp(SourceField app, string id)

@@ -36,13 +36,14 @@ internal static class MetronomeImport
             spec["activeDeadlineSeconds"] = deadline.Seconds;
         }
 
-        return new(job["id"], spec, job["dependencies"].Items.ConvertAll(one => one.IsObject ? one["id"] : one),
+        return new(job["id"], spec.ToJsonString(),
+            job["dependencies"].Items.ConvertAll(one => one.IsObject ? one["id"] : one),
             job["schedules"].Items.ConvertAll(ScheduleOf), [job["description"], .. job["labels"].Members]);
     }
 
     private static JsonObject ScheduleOf(SourceField schedule) => Map(
         ("schedule", TaskFields.CronOf(schedule["cron"])),
-        ("timeZone", schedule["timezone"].Or(schedule["timeZone"]).Text),
+        ("timeZone", JavaTimeZones.NameOf(schedule["timezone"].Or(schedule["timeZone"]).Text)),
         ("startingDeadlineSeconds", schedule["startingDeadlineSeconds"].Seconds ?? 900),
         ("concurrencyPolicy", schedule["concurrencyPolicy"].OneOf("Allow", "Forbid", "Replace") ?? "Allow"),
         ("suspend", schedule["enabled"].Flag == false));

@@ -20,8 +20,8 @@ internal sealed class SourceField
 
     private readonly JsonNode? _node;
     private readonly ICollection<string> _warnings;
-    private readonly Dictionary<string, SourceField> _children = [];
-    private bool _isRead;
+    private Dictionary<string, SourceField>? _children;
+    private bool _isRead, _isPartlyRead;
 
     public SourceField(JsonNode? node, string file, ICollection<string> warnings) =>
         (_node, File, _warnings) = (node, file, warnings);
@@ -48,7 +48,7 @@ internal sealed class SourceField
         get
         {
             if (_node is JsonObject or JsonArray) throw Invalid("must be a single value");
-            _isRead = true;
+            MarkRead();
             if (field is not null || _node?.ToString() is not { } text) return field;
             // Typical of a command that was copied from a web page, and invisible in an editor.
             if (text.Contains('\u00A0')) Warn("has a no-break space (U+00A0), which is kept and separates no words");
@@ -90,10 +90,10 @@ internal sealed class SourceField
     public List<SourceField> Members => ReadIfEmpty([.. Fields?.Select(member => this[member.Key]) ?? []]);
 
     /// <summary>The paths of the outermost fields of which nothing was read.</summary>
-    public IEnumerable<string> Unread => _isRead ? []
-        : Path != "" && !IsPartlyRead ? [Path] : (IsList ? Items : Members).SelectMany(child => child.Unread);
+    public IEnumerable<string> Unread => _isRead || !Exists ? []
+        : Path != "" && !_isPartlyRead ? [Path] : (IsList ? Items : Members).SelectMany(child => child.Unread);
 
-    private bool IsPartlyRead => _isRead || _children.Values.Any(child => child.IsPartlyRead);
+    private SourceField? Parent { get; init; }
 
     private JsonObject? Fields => _node is null or JsonObject ? (JsonObject?)_node : throw Invalid("must be an object");
 
@@ -116,7 +116,14 @@ internal sealed class SourceField
     public void LeaveOut(string reason)
     {
         if (_node is JsonValue ? _node.ToString() != "" : _node.Count() > 0) Warn($"left out: {reason}");
+        MarkRead();
+    }
+
+    /// <summary>Keeps the whole field out of <see cref="Unread"/>.</summary>
+    public void MarkRead()
+    {
         _isRead = true;
+        for (var one = this; one is { _isPartlyRead: false }; one = one.Parent) one._isPartlyRead = true;
     }
 
     public void Warn(string message) => _warnings.Add($"{Location}: {message}");
@@ -128,10 +135,21 @@ internal sealed class SourceField
 
     private List<SourceField> ReadIfEmpty(List<SourceField> children)
     {
-        _isRead |= children.Count == 0;
+        if (children.Count == 0) MarkRead();
         return children;
     }
 
-    private SourceField Child(string name, string path, JsonNode? node) => _children.GetValueOrDefault(name)
-        ?? (_children[name] = new(node, File, _warnings) { Name = name, Path = path, Interpolate = Interpolate });
+    // Absent fields are not cached, because a converter asks for many more than a file has.
+    private SourceField Child(string name, string path, JsonNode? node)
+    {
+        if (_children?.GetValueOrDefault(name) is { } known) return known;
+        var child = new SourceField(node, File, _warnings)
+        {
+            Name = name,
+            Path = path,
+            Parent = this,
+            Interpolate = Interpolate,
+        };
+        return node is null ? child : (_children ??= [])[name] = child;
+    }
 }

@@ -1,0 +1,93 @@
+using System.Formats.Tar;
+using ControlPlane.Conformance.Deploy;
+using ControlPlane.Harness;
+using ControlPlane.Tests.Agent.Images;
+
+namespace ControlPlane.Conformance;
+
+/// <summary>Runs an imported Compose app in containers, from an image that has no <c>sh</c> and no <c>cp</c>.</summary>
+public sealed class ImportTests
+{
+    // The dependents come first, and each dependency is slower than what waits for it.
+    private const string Compose = """
+        x-app: &app
+          image: app
+          pull_policy: never
+          entrypoint: [busybox, sh, -c]
+          stop_grace_period: 1s
+          environment: [VERSION]
+        services:
+          api:
+            <<: *app
+            user: "1000"
+            command: ['echo api $$VERSION | busybox tee -a /state/seed >>/shared/log;
+              >/dev/shm/up; busybox sleep 999']
+            volumes: [shared_data:/shared, /state, "blank:/blank:nocopy"]
+            healthcheck: &up {test: [CMD, busybox, ls, /dev/shm/up], interval: 1s}
+            depends_on: {migrate: {condition: service_completed_successfully}}
+          migrate:
+            <<: *app
+            command: ['busybox sleep 1; echo migrate $$VERSION >>/shared/log']
+            volumes: [shared_data:/shared]
+            depends_on: {db: {condition: service_healthy}}
+          db:
+            <<: *app
+            restart: on-failure
+            command: ['busybox sleep 3; echo db $$VERSION >>/shared/log; >/dev/shm/up; busybox sleep 999']
+            volumes: [shared_data:/shared]
+            healthcheck: *up
+        volumes: {shared_data: , blank: }
+        """;
+
+    private static readonly TimeSpan Timeout = JsonCluster.Timeout;
+
+    [SlowFact(budgetSeconds: 300)]
+    public async Task A_Compose_app_starts_in_order_and_keeps_its_data_in_every_version()
+    {
+        Assert.SkipWhen(TestImage.FindBinary("busybox") is null, "busybox is not installed");
+        using var scratch = new Scratch();
+        await File.WriteAllTextAsync(scratch["compose.yaml"], Compose);
+        var files = TestImage.Layer(TestImage.DirectoryEntry("shared"), OwnedByUser("shared/log"),
+            TestImage.DirectoryEntry("state"), OwnedByUser("state/seed"), TestImage.Text("blank/hidden", "x"));
+        TestImage.Of([], [TestImage.Binaries("busybox"), files]).Save(scratch["app.tar"], "app:latest");
+        var environment = new Dictionary<string, string> { ["CONTROLPLANE_RUNTIME"] = "images" };
+        await using var dev = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.DirectoryPath, environment,
+            ["dev", "--data", "data", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"]);
+        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await RunAsync("image", "load", "--data", "data", "app.tar");
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
+
+        var (log, state) = ("from the image\n", "from the image\n");
+        // The last one returns to the first, whose Job must run again.
+        foreach (var version in (string[])["1", "2", "1"])
+        {
+            environment["VERSION"] = version;
+            await kubectl.OkWithInputAsync(await RunAsync("import", "compose.yaml"), "apply", "-f", "-");
+            var rollout = await kubectl.RunAsync(["rollout", "status", "deploy/api", "--timeout=90s"], null, Timeout);
+            if (rollout.ExitCode != 0) Assert.Fail(await kubectl.OkAsync("get", "pods,events"));
+            (log, state) = ($"{log}db {version}\nmigrate {version}\napi {version}\n", $"{state}api {version}\n");
+            Assert.Equal(log + state, await ExecAsync("cat", "/shared/log", "/state/seed"));
+        }
+
+        Assert.Empty(await ExecAsync("ls", "/blank"));
+        Assert.Matches(@"\Ajob.batch/migrate-\w+\n\z", await kubectl.OkAsync("get", "jobs", "-o", "name"));
+
+        async Task<string> RunAsync(params string[] arguments)
+        {
+            var result = await BinaryProcess.RunAsync(
+                BinaryProcess.BinaryPath, scratch.DirectoryPath, environment, arguments, Timeout);
+            Assert.True(result.ExitCode == 0, result.ToString());
+            return result.Output;
+        }
+
+        Task<string> ExecAsync(params string[] command) =>
+            kubectl.OkAsync(["exec", "deployment/api", "--", "busybox", .. command]);
+    }
+
+    private static TarEntry OwnedByUser(string name)
+    {
+        var entry = TestImage.Text(name, "from the image\n");
+        entry.Uid = 1000;
+        return entry;
+    }
+}

@@ -1,0 +1,118 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Harness;
+using ControlPlane.Importing;
+
+namespace ControlPlane.Tests.Importing;
+
+/// <summary>The expected variables and merges are those of <c>docker compose config</c>.</summary>
+public sealed class ComposeTests : IDisposable
+{
+    private readonly Scratch _scratch = new();
+    private List<string> _warnings = [];
+
+    public void Dispose() => _scratch.Dispose();
+
+    [Fact]
+    public void Variables_and_merged_files_are_those_of_Compose()
+    {
+        File.WriteAllText(_scratch["one.env"], "U=1\nHIDDEN=f\nS=file\nW=file\n");
+        File.WriteAllText(_scratch["two.env"], "V=${U}\nT=${S}\nY=${W}\nU=2\nZ=$U\n");
+        File.WriteAllText(_scratch["raw.env"], "P=pa$word\n# note\n  Q=\"a\" #b \n");
+        var pod = PodOf("a", Import("""
+            name: shop
+            services:
+              a:
+                image: i
+                command: [one]
+                user: "1"
+                env_file: [one.env, two.env, {path: raw.env, format: raw}, {path: none.env, required: false}]
+                environment: {B: base, HIDDEN: , N: "${COMPOSE_PROJECT_NAME}", W: own}
+                extra_hosts: ["h:192.0.2.1"]
+                volumes: ["old:/d"]
+            """, """
+            services:
+              a: {command: , user: , environment: {B: }, extra_hosts: {g: 192.0.2.1}, volumes: ["new:/d:ro"]}
+            """));
+        var main = pod.Items("spec", "containers").Single();
+        Assert.Equal(["N=shop", "P=pa$word", "Q=\"a\" #b ", "S=file", "T=shell", "U=2", "V=1", "W=own", "Y=own", "Z=2"],
+            main.Items("env").Select(one => $"{one["name"]}={one["value"]}").Order(StringComparer.Ordinal));
+        Assert.Equal((false, 1L), (main.Has("args"), main.Number("securityContext", "runAsUser")));
+        Assert.Equal(["h", "g"], pod.Items("spec", "hostAliases").Single().Texts("hostnames"));
+        Assert.Equal("new", pod.Items("spec", "volumes").Single().Text("persistentVolumeClaim", "claimName"));
+        Assert.DoesNotContain(_warnings, warning => warning.Contains("none.env"));
+    }
+
+    [Fact]
+    public void Volumes_keep_the_claims_and_host_paths_of_earlier_releases_and_an_anonymous_one_gets_a_claim()
+    {
+        var pod = PodOf("a", Import("""
+            services: {a: {image: i, volumes: ["db_Data:/a", "named:/b:nocopy", /var/c, "${PWD}/d:/d"]}}
+            volumes: {db_Data: , named: {name: My.Volume}}
+            """));
+        Assert.Equal(["db-data", "my-volume", "a-var-c", "/home/me/d"], pod.Items("spec", "volumes")
+            .Select(one => one.TextOrNull("persistentVolumeClaim", "claimName") ?? one.Text("hostPath", "path")));
+        Assert.Equal("db-data,a-var-c", pod.Text("metadata", "annotations", AgentAnnotations.FillVolumes));
+        Assert.Contains("mounts /home/me/d of the pod's node", Assert.Single(_warnings));
+    }
+
+    [Fact]
+    public void A_changed_mounted_file_renames_its_Job_and_replaces_the_pods_that_wait_for_it()
+    {
+        const string Compose = """
+            services:
+              api: {image: i, depends_on: {setup: {condition: service_completed_successfully}}}
+              setup: {image: i, volumes: ["./setup.sql:/setup.sql"]}
+            """;
+        var names = ((string[])["one", "one", "two"]).Select(content =>
+        {
+            File.WriteAllText(_scratch["setup.sql"], content);
+            var manifests = Import(Compose);
+            var job = manifests.Single(one => one.Text("kind") == "Job").Text("metadata", "name");
+            Assert.Equal(
+                $"job/{job}=Complete", PodOf("api", manifests).Text("metadata", "annotations", StartOrder.DependsOn));
+            return job;
+        }).ToList();
+        Assert.Equal((true, false), (names[0] == names[1], names[1] == names[2]));
+    }
+
+    [Theory]
+    [InlineData("a: {image: i, restart: on-failure}", "it is restarted after every exit")]
+    [InlineData("a: {image: i, scale: 2, volumes: [/d]}", "data is deleted with its pod")]
+    [InlineData("a: {image: i, depends_on: [b]}", "there is no service b")]
+    [InlineData("a: {image: i, depends_on: [b]}, b: {image: i, links: [a]}", "form a cycle")]
+    [InlineData("a: {image: i, depends_on: [b]}, b: {image: i, scale: 0}", "b gets no pods")]
+    [InlineData("a: {image: i, depends_on: {b: {condition: service_healthy}}}, b: {image: i}", "give b a healthcheck")]
+    [InlineData("a: {image: i, ports: ['127.0.0.1:1:80', '127.0.0.1:2:80']}", "--server-side rejects")]
+    public void What_cannot_be_kept_draws_a_warning(string services, string warning)
+    {
+        Assert.Equal("Deployment", Import($"services: {{{services}}}")[^1].Text("kind"));
+        Assert.Contains(warning, Assert.Single(_warnings));
+    }
+
+    [Fact]
+    public void Manifests_suit_both_kinds_of_apply_or_name_the_one_that_works()
+    {
+        File.WriteAllText(_scratch["large"], new string('x', 306_000));
+        var pod = PodOf("a", Import(
+            "services: {a: {image: i, ports: ['127.0.0.1:31:31'], expose: [31], volumes: ['./large:/large']}}"));
+        Assert.Equal(31, pod.Items("spec", "containers").Single().Items("ports").Single().Number("hostPort"));
+        Assert.Contains(_warnings, warning => warning.EndsWith("use: kubectl apply --server-side"));
+    }
+
+    private static JsonObject PodOf(string name, List<JsonObject> manifests) => manifests
+        .Single(one => (one.Text("kind"), one.Text("metadata", "name")) == ("Deployment", name))
+        .Object("spec", "template")!;
+
+    private List<JsonObject> Import(params string[] files)
+    {
+        foreach (var (index, content) in files.Index()) File.WriteAllText(_scratch[$"{index}.yaml"], content);
+        var importer = new Importer(name => name switch { "S" => "shell", "PWD" => "/home/me", _ => null });
+        importer.AddPaths([.. files.Select((_, index) => _scratch[$"{index}.yaml"])]);
+        var manifests = importer.Complete().ToList();
+        Assert.Empty(importer.Errors);
+        _warnings = importer.Warnings;
+        return manifests;
+    }
+}
