@@ -5,7 +5,7 @@ namespace ControlPlane.TraceReplay;
 
 /// <summary>
 /// Reads CSV as exported by spreadsheets, R and pandas. Supports the common encodings, comma, semicolon, tab and pipe
-/// delimiters, title rows above the header, comments and empty rows.
+/// delimiters, title rows above the header, comments, empty rows and Markdown fences.
 /// </summary>
 internal static class CsvFile
 {
@@ -38,6 +38,7 @@ internal static class CsvFile
         {
             if (cells is null) throw new TraceException($"{path}:{line}: a quote is never closed; close it");
             if (IsEmpty(cells) || cells.SequenceEqual(header)) continue;
+            if (cells[0].StartsWith("```", StringComparison.Ordinal) && IsEmpty(cells.Skip(1))) continue;
             if (cells[0].StartsWith('#') && cells.Count(cell => cell.Length > 0) < required.Length) continue;
             if (!IsEmpty(cells.Skip(header.Length)))
             {

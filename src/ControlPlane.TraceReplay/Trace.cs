@@ -31,23 +31,28 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
     /// <exception cref="TraceException">
     /// A file is missing or invalid. The message names the file, line, column and value.
     /// </exception>
-    public static Trace Read(string nodesPath, string podsPath, string? teamColumn) => new(
-        [.. ReadRows(nodesPath, "sn", "gpu", []).Select(NodeOf)],
-        [.. ReadRows(podsPath, "name", "num_gpu", [teamColumn]).Select(line => PodOf(line, teamColumn))]);
+    public static Trace Read(string nodesPath, string podsPath, string? teamColumn)
+    {
+        var teams = new TeamNames();
+        return new(
+            [.. ReadRows(nodesPath, "sn", "gpu", []).Select(NodeOf)],
+            [.. ReadRows(podsPath, "name", "num_gpu", [teamColumn]).Select(line => PodOf(line, teamColumn, teams))]);
+    }
 
     /// <summary>Reads the run intervals of a trace's pods. Pods without a deletion time are skipped.</summary>
     /// <exception cref="TraceException">The times are missing or invalid.</exception>
-    public static List<TraceRun> ReadRuns(string podsPath, string? teamColumn) =>
-    [
-        .. ReadRows(podsPath, "name", "num_gpu", ["creation_time", "deletion_time", teamColumn])
+    public static List<TraceRun> ReadRuns(string podsPath, string? teamColumn)
+    {
+        var teams = new TeamNames();
+        return [.. ReadRows(podsPath, "name", "num_gpu", ["creation_time", "deletion_time", teamColumn])
             .Where(line => line.Optional("deletion_time").Length > 0)
             .Select(line =>
             {
                 var start = line.Number("creation_time", 0, long.MaxValue);
                 return new TraceRun(
-                    PodOf(line, teamColumn), start, line.Number("deletion_time", start, long.MaxValue));
-            }),
-    ];
+                    PodOf(line, teamColumn, teams), start, line.Number("deletion_time", start, long.MaxValue));
+            })];
+    }
 
     private static List<CsvLine> ReadRows(string path, string nameColumn, string gpuColumn, string?[] more)
     {
@@ -79,7 +84,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
         line.Optional("gpu").Length == 0 ? 0 : (int)line.Number("gpu", 0, GpuSet.CountMax),
         line.Optional("model"));
 
-    private static TracePod PodOf(CsvLine line, string? teamColumn)
+    private static TracePod PodOf(CsvLine line, string? teamColumn, TeamNames teams)
     {
         var gpuCount = line.Optional("num_gpu").Length == 0 ? 0 : line.Number("num_gpu", 0, GpuSet.CountMax);
         var part = gpuCount == 0 || line.Optional("gpu_milli").Length == 0
@@ -90,6 +95,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
         }
 
         return new(line.Number("cpu_milli", 0, CpuMilliMax), line.Number("memory_mib", 0, MemoryMibMax),
-            gpuCount * part, gpuCount == 0 ? "" : line.Optional("gpu_spec"), line.Text(teamColumn ?? "qos"));
+            gpuCount * part, gpuCount == 0 ? "" : line.Optional("gpu_spec"),
+            teams.NameOf(line.Text(teamColumn ?? "qos")));
     }
 }

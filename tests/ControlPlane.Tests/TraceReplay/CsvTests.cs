@@ -21,6 +21,7 @@ public sealed class CsvTests : IDisposable
     [InlineData("Our nodes\n\n\tsn\tcpu_milli\tmemory_mib\tgpu\tmodel\n0\ta\t12000\t8192\t1\tT4\n1\tb\t1\t2\t0\t")]
     [InlineData(Header + "a,\"12,000\",8192,1,T4,\n# spare\n" + Header + "b,1,2\nTotal,12001,8194,1,\n")]
     [InlineData(Header + "a,12000,8192,1,T4\nb,1,2,0,\n,12001,8194,1,\n")]
+    [InlineData("```csv\n" + Header + "a,12000,8192,1,T4\nb,1,2,0,\n```\n")]
     public void Every_export_gives_the_same_nodes(string nodes)
     {
         foreach (var encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode])
@@ -42,6 +43,16 @@ public sealed class CsvTests : IDisposable
     [InlineData("sn,cpu_milli,memory_mib,SN\na,1,1,b\n", null, "two columns are named \"sn\"")]
     public void Ambiguous_input_is_an_error(string nodes, string? team, string expected) =>
         Assert.Contains(expected, Assert.Throws<TraceException>(() => Read(nodes, team, Encoding.UTF8)).Message);
+
+    [Fact]
+    public void Spellings_of_one_team_count_as_the_first()
+    {
+        string[] teams = ["R\u00e9d one", "R\u00c9D ONE", "\uff52e\u0301d\u00a0one", "red one"];
+        File.WriteAllText(_scratch["nodes.csv"], Header + "a,1,1,0,\n");
+        File.WriteAllLines(_scratch["pods.csv"], ["name,cpu_milli,memory_mib,qos", .. teams.Select(t => $"p,1,1,{t}")]);
+        Assert.Equal([teams[0], teams[0], teams[0], teams[3]],
+            Trace.Read(_scratch["nodes.csv"], _scratch["pods.csv"], null).Pods.Select(pod => pod.Team));
+    }
 
     private Trace Read(string nodes, string? team, Encoding encoding)
     {
