@@ -107,15 +107,17 @@ internal sealed class Authenticator(
         var verified = RequireAudience(await VerifyAsync(token, http.RequestAborted));
         if (isLongRunning && verified.Credential is { } credential)
         {
-            http.Response.RegisterForDispose(revocations.Watch(credential, http.Abort));
+            var end = CredentialEnd.For(http, "the token was revoked; get a new one");
+            http.Response.RegisterForDispose(revocations.Watch(credential, end));
         }
 
         // A watch has a timeout, but a connection to the hub would otherwise outlive its token indefinitely.
         if (verified.Caller.Expires is { } expires && http.Request.Path.StartsWithSegments("/hubs"))
         {
             var remaining = new TimeSpan(Math.Clamp((expires - time.GetUtcNow()).Ticks, 0, TimerDelayMax.Ticks));
+            var end = CredentialEnd.For(http, "the token has expired; get a new one");
             http.Response.RegisterForDisposeAsync(
-                time.CreateTimer(_ => http.Abort(), null, remaining, Timeout.InfiniteTimeSpan));
+                time.CreateTimer(_ => end(), null, remaining, Timeout.InfiniteTimeSpan));
         }
 
         return verified.Caller;

@@ -31,7 +31,8 @@ internal sealed class ClientCertificates(CertificateTrust trust)
 
         if (isLongRunning || MayLast(http.Request.Path.Value ?? ""))
         {
-            http.Response.RegisterForDispose(trust.Watch(identity.IsRejected, http.Abort));
+            var end = CredentialEnd.For(http, "the client certificate is no longer accepted; get a new one");
+            http.Response.RegisterForDispose(trust.Watch(identity.IsRejected, end));
         }
 
         // The handshake also uses the system clock.

@@ -10,6 +10,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -49,6 +50,7 @@ internal static class KestrelSetup
         builder.Services.AddRoutingCore();
         builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
         builder.Services.AddSignalR().AddMessagePackProtocol();
+        builder.Services.AddSingleton<HubLifetimeManager<LiveHub>, LiveHubConnections>();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         return builder.Build();
     }

@@ -42,6 +42,22 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
     }
 
     [Fact]
+    public async Task A_revoked_token_closes_the_connection_with_the_reason()
+    {
+        var accounts = $"/api/v1/namespaces/{await server.NewNamespaceAsync()}/serviceaccounts";
+        await server.SendAsync("POST", accounts, """{"metadata":{"name":"board"}}""");
+        var (_, issued) = await server.SendAsync("POST", $"{accounts}/board/token", """{"spec":{}}""");
+        await using var connection = await ConnectAsync($"{issued!["status"]!["token"]}", isMessagePack: false);
+        var closed = new TaskCompletionSource<Exception?>();
+        connection.Closed += error => Task.FromResult(closed.TrySetResult(error));
+        // A response shows that the server has finished connecting.
+        await Assert.ThrowsAsync<HubException>(() => connection.InvokeAsync("None"));
+        await server.SendAsync("DELETE", $"{accounts}/board");
+        Assert.Contains(
+            "Unauthorized: the token was revoked", (await closed.Task.WaitAsync(ServerFixture.Deadline))?.Message);
+    }
+
+    [Fact]
     public async Task A_kind_that_users_have_defined_is_watched_until_its_definition_changes()
     {
         const string Definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
