@@ -47,9 +47,23 @@ internal sealed record PendingReason(string Text, string Advice)
             explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));
         }
 
-        var others = shares?.HasShareWithout(pod) == true
-            ? $" Queue \"{pod.Queue.Name}\" has its share of the cluster, and other queues need the rest." : "";
-        return new(explanation + others, AdviceOf(explanation.Nearest));
+        var advice = AdviceOf(explanation.Nearest);
+        if (shares?.HasShareWithout(pod) != true) return new($"{explanation}", advice);
+
+        // The percentages change with every pod of any queue, so they belong to the advice.
+        var usage = state.Queues.Tree.UsageOf(queue);
+        foreach (var (part, amount) in pod.Class.Requests) usage[part] = usage.GetValueOrDefault(part) + amount;
+        foreach (var (part, amount) in state.Terminating.Where(other => other.Queue == pod.Queue)
+            .SelectMany(other => other.Class.Requests))
+        {
+            usage[part] = usage.GetValueOrDefault(part) - amount;
+        }
+
+        return new(
+            $"{explanation} With this pod, queue \"{pod.Queue.Name}\" would exceed its fair share of the cluster.",
+            ($"It would have {QueueShares.Percent(state.Queues.Tree.DominantShareOf(usage))}, and its fair share is "
+                + $"{QueueShares.Percent(shares.Entitled.GetValueOrDefault(queue).Share)}; request less, or raise the "
+                + $"queue's weight or guarantee. {advice}").TrimEnd());
     }
 
     /// <param name="own">The pod's own group.</param>

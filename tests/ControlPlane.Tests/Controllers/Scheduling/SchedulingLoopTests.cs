@@ -212,8 +212,8 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         await UntilEvent(last, "Normal", "Preempted", $"Preempted by pod {web.Metadata.Uid} on node n: "
             + "queue \"development\" uses more than its share, and queue \"production\" less");
         await AdvanceUntil(() => _api.All<Pod>().Any(pod => MessageOf(pod)?.EndsWith(
-            "Queue \"development\" has its share of the cluster, and other queues need the rest.")
-            == true));
+            "With this pod, queue \"development\" would exceed its fair share of the cluster. It would have 100%, and "
+            + "its fair share is 75%; request less, or raise the queue's weight or guarantee.") == true));
         Assert.Equal(4, _api.All<Pod>().Count(pod => pod is { IsBound: true, Metadata.IsBeingDeleted: false }));
     }
 
