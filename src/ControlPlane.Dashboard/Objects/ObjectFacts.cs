@@ -41,6 +41,7 @@ internal static class ObjectFacts
             ("External name", "spec.externalName"), ("Session affinity", "spec.sessionAffinity"),
             ("Traffic policy", "spec.internalTrafficPolicy"),
         ],
+        ["ingresses.networking.k8s.io"] = [],
         ["deployments.apps"] = [("Strategy", "spec.strategy.type"), ("Rolling update", "spec.strategy.rollingUpdate")],
         ["replicasets.apps"] = [],
         ["statefulsets.apps"] =
@@ -98,6 +99,7 @@ internal static class ObjectFacts
                     ("Protocol", "protocol"), ("Target port", "targetPort"), ("Node port", "nodePort")),
                 Endpoints(SlicesOf(item, endpointSlices), catalog),
             ],
+            "ingresses.networking.k8s.io" => [Routes(document)],
             "endpointslices.discovery.k8s.io" => [Endpoints([document], catalog)],
             "nodes" =>
             [
@@ -144,6 +146,21 @@ internal static class ObjectFacts
 
     private static IEnumerable<DetailCell[]> Hidden(JsonObject? data, string placeholder) =>
         (data ?? []).Select(entry => new DetailCell[] { entry.Key, placeholder });
+
+    private static DetailTable Routes(JsonObject ingress)
+    {
+        var rows = ingress.Items("spec", "rules").SelectMany(rule => rule.Items("http", "paths").Select(path =>
+            Row(rule.TextOrNull("host") ?? "*", path.Text("path"), path.Text("pathType"), path.Object("backend"))));
+        return new("Routes", ["Host", "Path", "Match", "Service", "Port", "TLS Secret"],
+            ingress.Object("spec", "defaultBackend") is { } other ? rows.Append(Row("*", "", "Default", other)) : rows);
+
+        DetailCell[] Row(string host, string path, string match, JsonObject? backend) =>
+        [
+            host, path, match, backend.Text("service", "name"),
+            $"{backend.At("service", "port", "number") ?? backend.At("service", "port", "name")}",
+            ingress.Items("spec", "tls").FirstOrDefault(tls => tls.Texts("hosts").Contains(host)).Text("secretName"),
+        ];
+    }
 
     private static DetailTable Containers(JsonObject pod)
     {

@@ -185,6 +185,21 @@ public sealed class ProblemKindsTests
     }
 
     [Fact]
+    public async Task A_service_without_a_ready_pod_gets_a_card_even_if_it_only_waits_for_capacity()
+    {
+        Add("Node", "n", "status: {conditions: [{type: Ready, status: 'True'}]}");
+        Add("StatefulSet", "dev/db", "spec: {replicas: 1}");
+        Add("Pod", "dev/db-0",
+            "status: {conditions: [{type: PodScheduled, status: 'False', message: Insufficient cpu}]}",
+            $"ownerReferences: [{{kind: StatefulSet, name: db, uid: '{_items[1].Object.Uid}', controller: true}}]");
+        Assert.True(Assert.Single(Cluster.Problems).WaitsForCapacity);
+        await using var services = new ServiceCollection().BuildServiceProvider();
+        var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
+            new("problem-list", typeof(ProblemList)), Cluster, PageView.Find("/", KindTable.Served)!);
+        Assert.Matches("(?s)1 problem.*<article.*statefulset/db", html);
+    }
+
+    [Fact]
     public void After_an_automatic_rollback_the_broken_revision_is_not_offered()
     {
         const string Revision = "deployment.kubernetes.io/revision";
