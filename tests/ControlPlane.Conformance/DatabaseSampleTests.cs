@@ -1,3 +1,5 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
@@ -50,13 +52,18 @@ public sealed class DatabaseSampleTests
         Assert.Contains("spec.sizeGb: cannot shrink below 10", rejection);
         await cluster.PatchAsync(First, "spec: {sizeGb: 20}");
 
+        var listed = JsonNode.Parse(await CommandAsync("plugin", "list", "-o", "json")).Items("plugins").Single();
+        Assert.Equal("database", listed.Text("name"));
+        Assert.Contains("runs without DATABASE_SERVICE", await CommandAsync("plugin", "add", "database.cs"));
+        Assert.Matches(@"will hang.*\n  database\S*/first -n ", await CommandAsync("plugin", "remove", "database"));
+
         async Task<string> CommandAsync(params string[] arguments)
         {
             var result = await BinaryProcess.RunAsync(
                 BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
                 [.. arguments, "--kubeconfig", group.KubeConfig(0)], 2 * JsonCluster.Timeout);
             Assert.True(result.ExitCode == 0, result.ToString());
-            return result.Output;
+            return result.Output + result.Error;
         }
     }
 }

@@ -40,6 +40,8 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
             () => RunAsync(null, "get", "cronjobs", "-o", "yaml"), text => text.Contains("name: etc\n"), Timeout);
         Assert.Contains("schedule: 0 3 * * *", job);
         Assert.Matches(@"value: (127\.0\.0\.1|'?::1'?)\n", job);
+        await Eventually.BecomesAsync(() => RunAsync(null, "get", "clusterrole", "view", "-o", "yaml"),
+            text => text.Contains("nightlybackups"), Timeout);
         await RunAsync(null, "plugin", "remove", "nightly-backup");
     }
 

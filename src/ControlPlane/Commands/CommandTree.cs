@@ -76,7 +76,7 @@ internal static class CommandTree
     public static async Task<int> RunAsync(RootCommand root, IReadOnlyList<string> arguments, Terminal? terminal = null)
     {
         terminal ??= Terminal.OfProcess();
-        arguments = ArgumentNormalizer.Apply(arguments);
+        arguments = arguments.Count == 0 ? ["--help"] : ArgumentNormalizer.Apply(arguments);
         if (ArgumentNormalizer.KubectlCommand(root, arguments) is { } hint)
         {
             terminal.Error.WriteLine($"error: {hint}");

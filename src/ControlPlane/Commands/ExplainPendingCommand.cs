@@ -33,6 +33,7 @@ internal static class ExplainPendingCommand
         {
             names, allNamespaces, labels,
         };
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -52,6 +53,12 @@ internal static class ExplainPendingCommand
             if (wanted.Length > 0) pods.RemoveAll(pod => !wanted.Contains(pod.Metadata.Name));
             var objects = pods.Any(PendingFormatter.WaitsForGang)
                 ? await IfAllowedAsync(PlacementPlanner.ReadAsync(cluster.Client, cancellationToken)) : null;
+            if (json.IsWanted(parsed))
+            {
+                JsonOutput.Print(terminal, PendingFormatter.ToJson(pods, objects));
+                return ExitCode.Success;
+            }
+
             var text = PendingFormatter.Of(pods, isAllNamespaces, DateTimeOffset.UtcNow, objects);
             var unbound = await IfAllowedAsync(
                 cluster.Client.ListAsync(Pod.Resource, new(FieldSelector: "spec.nodeName="), cancellationToken));

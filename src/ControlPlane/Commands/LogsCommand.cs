@@ -4,9 +4,11 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
+using ControlPlane.Commands.Follow;
 
 namespace ControlPlane.Commands;
 
@@ -20,7 +22,7 @@ internal static class LogsCommand
     {
         var what = new Argument<string>("what")
         {
-            Description = "A pod, or job/NAME or cronjob/NAME for the pod of the newest run",
+            Description = "A pod, or a workload such as job/NAME or workflowrun/NAME for its newest or failed pod",
             HelpName = "POD | RES/NAME",
         };
         var container = new Option<string?>("--container", "-c")
@@ -61,7 +63,8 @@ internal static class LogsCommand
                 parsed.GetValue(tail) is >= 0 and var lines ? lines : null,
                 parsed.GetValue(since) is { } text ? Durations.Parse(text, "--since") : null);
             using var cluster = options.Connect(parsed, terminal);
-            var pod = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
+            var (pod, failed) = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
+            query = query with { Container = query.Container ?? failed };
             await using var log = await ProgressIndicator.ShowAsync(
                 terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, terminal, cancellationToken));
             // Flush output as it arrives, including partial lines. A log need not be line-oriented text.
@@ -78,13 +81,16 @@ internal static class LogsCommand
         return command;
     }
 
-    private static async Task<string> PodOf(Cluster cluster, string what, CancellationToken cancellationToken)
+    // Returns a container only if it made a Job fail.
+    private static async Task<(string Pod, string? Container)> PodOf(
+        Cluster cluster, string what, CancellationToken cancellationToken)
     {
-        if (what.Split('/') is not [var type, { Length: > 0 } name]) return what;
+        if (what.Split('/') is not [var type, { Length: > 0 } name]) return (what, null);
         var resource = await cluster.ResourceAsync(type, cancellationToken);
-        if (resource.Kind == Pod.Resource.Kind) return name;
+        if (resource.Kind == Pod.Resource.Kind) return (name, null);
         var owner = await cluster.Client.GetAsync(new(resource, cluster.Namespace, name), cancellationToken);
         if (resource.Kind == CronJob.Resource.Kind) owner = await NewestRunOf(cluster, owner, cancellationToken);
+        else if (resource.Kind == WorkflowRun.Resource.Kind) owner = await StepOf(cluster, owner, cancellationToken);
         var pods = await PodsOf(cluster, owner, cancellationToken);
         if (pods.Count == 0)
         {
@@ -92,8 +98,24 @@ internal static class LogsCommand
                 + $"describe {ObjectLabel.Of(owner)}");
         }
 
-        return pods.OrderByDescending(pod => pod.As<Pod>().Status.Phase == "Running")
-            .ThenByDescending(pod => pod.As<Pod>().Metadata.CreationTimestamp).First().Name;
+        if (owner.Resource.Kind == Job.Resource.Kind && owner.As<Job>().IsFailed
+            && FailedContainer.Among([.. pods.Select(pod => pod.As<Pod>())]) is { } failed)
+        {
+            return (failed.Pod.Metadata.Name, failed.Container);
+        }
+
+        return (pods.OrderByDescending(pod => pod.As<Pod>().Status.Phase == "Running")
+            .ThenByDescending(pod => pod.As<Pod>().Metadata.CreationTimestamp).First().Name, null);
+    }
+
+    // Returns the Job of a failed step, or else of a running one, or else of the one that started last.
+    private static Task<ResourceObject> StepOf(Cluster cluster, ResourceObject run, CancellationToken cancellationToken)
+    {
+        var step = run.As<WorkflowRun>().Status.Steps.Where(one => one is { Job: not null, StartTime: not null })
+            .OrderBy(one => (one.Phase == "Failed", one.Phase == "Running", one.StartTime)).LastOrDefault()
+            ?? throw new CommandException($"{ObjectLabel.Of(run)} has not started a step yet; see why with: "
+                + $"controlplane describe {ObjectLabel.Of(run)}");
+        return cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, step.Job!), cancellationToken);
     }
 
     private static async Task<ResourceObject> NewestRunOf(

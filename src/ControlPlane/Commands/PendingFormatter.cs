@@ -1,4 +1,6 @@
 using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
@@ -20,9 +22,7 @@ internal static class PendingFormatter
         IReadOnlyCollection<ResourceObject>? cluster = null)
     {
         var text = new StringBuilder();
-        var waiting = cluster?.Where(item => item.Resource == Pod.Resource).Select(item => item.As<Pod>())
-            .Where(IsWaiting).ToLookup(pod => (pod.Metadata.Namespace, Reason: ReasonOf(pod)));
-        var advice = new Dictionary<(string?, string), string>();
+        var adviceOf = GangAdviceIn(cluster);
         var groups = pods.Where(IsWaiting)
             .GroupBy(pod => (pod.Metadata.Namespace, Owner: OwnerOf(pod), Reason: ReasonOf(pod)))
             .OrderBy(group => group.Min(pod => pod.Metadata.CreationTimestamp))
@@ -38,14 +38,27 @@ internal static class PendingFormatter
                 : $"{names.Count} pods of {group.Key.Owner} have been pending for up to {age} "
                     + $"({string.Join(", ", names.Take(NamesMax))}{(names.Count > NamesMax ? ", ..." : "")}):");
             text.Append("  ").AppendLine(PrintableText.Of(group.Key.Reason));
-            // The reason names the gang, so it identifies the gang's pods within a namespace.
-            var gang = (group.Key.Namespace, group.Key.Reason);
-            if (!GangAdvice.AppliesTo(gang.Reason) || waiting?.Contains(gang) != true) continue;
-            if (!advice.ContainsKey(gang)) advice[gang] = GangAdvice.Of(cluster!, [.. waiting[gang]]);
-            text.Append("  ").AppendLine(PrintableText.Of(advice[gang]));
+            if (adviceOf(group.First()) is { } advice) text.Append("  ").AppendLine(PrintableText.Of(advice));
         }
 
         return text.ToString();
+    }
+
+    /// <summary>Returns the same facts for scripts, with one entry for each pod, longest pending first.</summary>
+    /// <inheritdoc cref="Of"/>
+    public static JsonObject ToJson(IEnumerable<Pod> pods, IReadOnlyCollection<ResourceObject>? cluster)
+    {
+        var adviceOf = GangAdviceIn(cluster);
+        JsonNode[] entries = [.. pods.Where(IsWaiting).OrderBy(pod => pod.Metadata.CreationTimestamp)
+            .Select(pod => new JsonObject
+            {
+                ["namespace"] = pod.Metadata.Namespace,
+                ["name"] = pod.Metadata.Name,
+                ["owner"] = pod.Metadata.ControllerRef is { } owner ? $"{owner.Kind}/{owner.Name}" : null,
+                ["since"] = Timestamps.Format(pod.Metadata.CreationTimestamp),
+                ["reason"] = $"{ReasonOf(pod)} {adviceOf(pod)}".TrimEnd(),
+            })];
+        return new() { ["pods"] = new JsonArray(entries) };
     }
 
     /// <summary>
@@ -71,6 +84,21 @@ internal static class PendingFormatter
     /// </summary>
     public static bool WaitsForGang(Pod pod) => IsWaiting(pod) && GangAdvice.AppliesTo(ReasonOf(pod));
 
+    // The function computes the advice once for each gang, and returns null for other pods.
+    private static Func<Pod, string?> GangAdviceIn(IReadOnlyCollection<ResourceObject>? cluster)
+    {
+        // The reason names the gang, so it identifies the gang's pods within a namespace.
+        var waiting = cluster?.Where(item => item.Resource == Pod.Resource).Select(item => item.As<Pod>())
+            .Where(IsWaiting).ToLookup(pod => (pod.Metadata.Namespace, Reason: ReasonOf(pod)));
+        var advice = new Dictionary<(string?, string), string>();
+        return pod =>
+        {
+            var gang = (pod.Metadata.Namespace, Reason: ReasonOf(pod));
+            if (!GangAdvice.AppliesTo(gang.Reason) || waiting?.Contains(gang) != true) return null;
+            return advice.GetValueOrDefault(gang) ?? (advice[gang] = GangAdvice.Of(cluster!, [.. waiting[gang]]));
+        };
+    }
+
     private static bool IsWaiting(Pod pod) => !pod.IsBound && !pod.IsFinished;
 
     // Pods without an owner are not grouped.
@@ -80,7 +108,8 @@ internal static class PendingFormatter
 
     private static string ReasonOf(Pod pod)
     {
-        if (!pod.Spec.SchedulingGates.IsEmpty)
+        // The controller of the start order puts what the pod waits for into the condition.
+        if (pod.Spec.SchedulingGates is not ([] or [{ Name: StartOrder.Gate }]))
         {
             var gates = string.Join(", ", pod.Spec.SchedulingGates.Select(gate => gate.Name));
             return $"It is blocked until its scheduling gates are removed: {gates}.";

@@ -69,11 +69,18 @@ internal static class UserCommand
             // Label before binding, so that the user can never create an unrestricted pod.
             if (level == "") await users.EnforceBaselineAsync(@namespace!, cancellationToken);
             await users.BindAsync(user, roleName, @namespace, cancellationToken);
+
+            // Queues explain why a pod is pending, but a binding in a namespace cannot grant a cluster-scoped kind.
+            var getsQueues = @namespace is not null && roleName is "view" or "edit" or "admin";
+            if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
+            var home = await users.DefaultNamespaceAsync(user, roleName, @namespace, cancellationToken);
             var servers = cluster.Connection.Config.Servers;
             Write(path, KubeConfigWriter.ToYaml(
-                "controlplane", user, servers, authority, token: token, @namespace: @namespace));
+                "controlplane", user, servers, authority, token: token, @namespace: home));
             terminal.Out.WriteLine($"user {user} has the role {roleName} in "
-                + (@namespace is null ? "all namespaces" : $"namespace {@namespace}"));
+                + (@namespace is null ? "all namespaces" : $"namespace {@namespace}")
+                + (getsQueues ? ", and can read the queues" : ""));
+            if (home != @namespace) terminal.Out.WriteLine($"the kubeconfig's default namespace stays {home}");
             terminal.Out.WriteLine(DescribePodSecurity(@namespace, level));
             terminal.Out.WriteLine($"wrote {path}, valid until {expires}; send it over a private channel");
             if (servers.All(server => server.IsLoopback))

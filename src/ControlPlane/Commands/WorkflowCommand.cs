@@ -89,7 +89,8 @@ internal static class WorkflowCommand
             using var cluster = options.Connect(parsed, terminal);
             var run = await start(cluster, parsed, cancellationToken);
             terminal.Out.WriteLine($"{ObjectLabel.Of(run)} {outcome}");
-            if (parsed.GetValue(follow)) await RunFollower.RunAsync(cluster.Client, run, terminal, cancellationToken);
+            if (!parsed.GetValue(follow)) return ExitCode.Success;
+            await RunFollower.RunAsync(cluster.Client, cluster.Logs, run, terminal, cancellationToken);
             return ExitCode.Success;
         });
         return command;

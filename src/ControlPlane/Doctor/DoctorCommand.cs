@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
@@ -36,6 +37,7 @@ internal static class DoctorCommand
         {
             host, data, ports,
         };
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -45,17 +47,23 @@ internal static class DoctorCommand
                 : Connect(options, parsed, terminal);
             if (cluster is null)
             {
-                terminal.Out.WriteLine("Checking this host");
-                return Print(terminal, HostChecks.All, [.. HostChecks.Run(
+                return Report("this host", HostChecks.All, [.. HostChecks.Run(
                     directory ?? (Environment.IsPrivilegedProcess ? "/var/lib" : "."),
                     wanted.Length > 0 ? wanted.Select(port => (int)port) : [6443, 7000])]);
             }
 
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
                 ClusterSurvey.ReadAsync(cluster.Connection, cancellationToken));
-            terminal.Out.WriteLine($"Checking the cluster at {cluster.Connection.CurrentServer.Authority}"
-                + $" (servers: {survey.Members.Count("members")}, nodes: {survey.Nodes.Count})");
-            return Print(terminal, ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow())]);
+            return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
+                + $" (servers: {survey.Members.Count("members")}, nodes: {survey.Nodes.Count})",
+                ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow())]);
+
+            int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
+            {
+                if (json.IsWanted(parsed)) JsonOutput.Print(terminal, ToJson(subject, checks, findings));
+                else Print(terminal, subject, checks, findings);
+                return findings.Exists(one => one.IsError) ? ExitCode.Failed : ExitCode.Success;
+            }
         });
         return command;
     }
@@ -74,8 +82,22 @@ internal static class DoctorCommand
         }
     }
 
-    private static int Print(Terminal terminal, DoctorCheck[] checks, List<Finding> findings)
+    private static JsonObject ToJson(string subject, DoctorCheck[] checks, List<Finding> findings) => new()
     {
+        ["subject"] = subject,
+        ["checks"] = new JsonArray([.. checks.Select(check => (JsonNode)check.ToString().ToLowerInvariant())]),
+        ["findings"] = new JsonArray([.. findings.Select(finding => new JsonObject
+        {
+            ["check"] = finding.Check.ToString().ToLowerInvariant(),
+            ["level"] = finding.IsError ? "error" : "warning",
+            ["problem"] = finding.Problem,
+            ["fix"] = finding.Remedy,
+        })]),
+    };
+
+    private static void Print(Terminal terminal, string subject, DoctorCheck[] checks, List<Finding> findings)
+    {
+        terminal.Out.WriteLine($"Checking {subject}");
         foreach (var check in checks)
         {
             var name = check.ToString().ToLowerInvariant();
@@ -89,7 +111,5 @@ internal static class DoctorCommand
 
             if (found.Count - FindingsPerCheckMax is > 0 and var more) terminal.Out.WriteLine($"        … {more} more");
         }
-
-        return findings.Exists(one => one.IsError) ? ExitCode.Failed : ExitCode.Success;
     }
 }

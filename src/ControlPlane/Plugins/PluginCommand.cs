@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
@@ -134,6 +135,7 @@ internal static class PluginCommand
                     terminal, $"building {build.Source}", build.RunAsync(directory, cancellationToken));
                 PluginDescription.PrintRights(terminal.Out, name, declaration);
                 if (cluster is null) return ExitCode.Success;
+                var earlier = (await PluginLookup.FindAsync(cluster, name, cancellationToken))?.Current;
                 var uploaded = await PluginArchive.UploadAsync(cluster.Client, name, directory, cancellationToken);
                 var revision = await PluginArchive.ActivateAsync(cluster.Client, name, uploaded with
                 {
@@ -143,6 +145,18 @@ internal static class PluginCommand
                 }, cancellationToken);
                 terminal.Out.WriteLine(revision is null ? $"{name} is unchanged"
                     : $"{name} added as revision {revision.Number}; check its status with: controlplane plugin list");
+                if (earlier?.Variables.Keys.Except(environment.Keys).ToList() is [_, ..] dropped)
+                {
+                    terminal.Error.WriteLine(PrintableText.Of($"warning: it runs without {string.Join(", ", dropped)}, "
+                        + $"which revision {earlier.Number} had; add it again with --env for each that it needs, or "
+                        + $"undo this with: controlplane plugin rollback {name}"));
+                }
+
+                if (await PluginObjects.AllowViewingAsync(cluster.Client, name, declaration, cancellationToken)
+                    is { } role)
+                {
+                    terminal.Out.WriteLine($"the role view can read its kinds, through the ClusterRole {role}");
+                }
             }
             finally
             {
@@ -225,10 +239,17 @@ internal static class PluginCommand
     {
         var command = new CommandWithExamples(
             "list", "List the installed plug-ins.", "controlplane plugin list");
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
+            if (json.IsWanted(parsed))
+            {
+                JsonOutput.Print(terminal, await PluginTable.ReadJsonAsync(cluster.Client, cancellationToken));
+                return ExitCode.Success;
+            }
+
             var rows = await PluginTable.ReadAsync(cluster.Client, revision: null, cancellationToken);
             string[] headers = [.. PluginTable.Columns.Select(column => column.ToUpperInvariant())];
             if (rows.Count > 0) new TablePrinter(terminal.Out).Print([headers, .. rows]);
@@ -249,6 +270,7 @@ internal static class PluginCommand
         {
             using var cluster = options.Connect(parsed, terminal);
             var pluginName = PluginTemplate.ValidateName(parsed.GetValue(name)!);
+            var archive = await PluginLookup.FindAsync(cluster, pluginName, cancellationToken);
             if (await PluginArchive.DeleteAsync(cluster.Client, pluginName, _ => true, cancellationToken) == 0)
             {
                 throw PluginLookup.NotFound(pluginName);
@@ -257,9 +279,27 @@ internal static class PluginCommand
             // The leader does this too, unless it runs an earlier release.
             await PluginGrants.DeleteAsync(cluster.Client, pluginName, cancellationToken);
             terminal.Out.WriteLine($"{pluginName} removed");
+            if (archive?.Current.Declaration is not { } declaration) return ExitCode.Success;
+            var held = await PluginObjects.FinalizedAsync(cluster, pluginName, declaration, cancellationToken);
+            if (held.Count > 0) WarnOfFinalizers(terminal, held);
             return ExitCode.Success;
         });
         return command;
+    }
+
+    private static void WarnOfFinalizers(Terminal terminal, List<(ResourceObject Item, string Finalizer)> held)
+    {
+        const int ShownMax = 20;
+        terminal.Error.WriteLine("warning: deleting these objects will hang, because nothing removes their finalizer:");
+        foreach (var (item, finalizer) in held.Take(ShownMax))
+        {
+            var place = item.Namespace is null ? "" : $" -n {item.Namespace}";
+            terminal.Error.WriteLine(PrintableText.Of($"  {ObjectLabel.Of(item)}{place} ({finalizer})"));
+        }
+
+        if (held.Count > ShownMax) terminal.Error.WriteLine($"  and {held.Count - ShownMax} more");
+        terminal.Error.WriteLine("To have them cleaned up, add the plug-in again and delete them first. Otherwise "
+            + "remove the finalizer with kubectl edit.");
     }
 
     // Used by servers, which start each plug-in in its own process.

@@ -18,6 +18,12 @@ internal static class PluginLookup
             ? (archive, PluginState.Of(head))
             : throw NotFound(name);
 
+    /// <summary>Returns null if there is no such plug-in.</summary>
+    public static async Task<PluginArchive?> FindAsync(
+        Cluster cluster, string name, CancellationToken cancellationToken) =>
+        await PluginArchive.FindHeadAsync(cluster.Client, name, cancellationToken) is { } head
+            ? PluginArchive.Of(head) : null;
+
     public static CommandException NotFound(string name) =>
         new($"there is no plug-in \"{name}\"; see: controlplane plugin list");
 }

@@ -10,10 +10,8 @@ public sealed class CommandTreeTests
 
     [Theory]
     [InlineData("aply -f x", "error: unknown command \"aply\"; did you mean \"apply\"?\nSee 'controlplane --help'.\n")]
-    [InlineData("", "error: missing command; available commands: apply, get, describe, explain-pending, "
-        + "plan, simulate, delete, logs, watch, workflow, import, "
-        + "dashboard, token, user, feature, keys, member, move-leader, snapshot, completion, version\n"
-        + "See 'controlplane --help'.\n")]
+    [InlineData("user",
+        "error: missing command; available commands: add, list, revoke\nSee 'controlplane user --help'.\n")]
     [InlineData("get pods --outptu json",
         "error: unknown option \"--outptu\"; did you mean \"--output\"?\nSee 'controlplane get --help'.\n")]
     [InlineData("get pods -o xml",
@@ -32,6 +30,14 @@ public sealed class CommandTreeTests
         Assert.Equal(ExitCode.UsageError, await RunAsync(line));
         Assert.Equal(expected, _error.ToString());
         Assert.Empty(_out.ToString());
+    }
+
+    [Fact]
+    public async Task Without_arguments_it_prints_the_help()
+    {
+        Assert.Equal(ExitCode.Success, await RunAsync(""));
+        Assert.Contains("controlplane dev --demo", _out.ToString());
+        Assert.Empty(_error.ToString());
     }
 
     [Theory]

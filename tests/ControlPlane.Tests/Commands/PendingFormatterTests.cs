@@ -9,6 +9,16 @@ public sealed class PendingFormatterTests
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 0, 2, 0, TimeSpan.Zero);
 
     [Fact]
+    public void The_JSON_has_each_pending_pod_with_its_reason()
+    {
+        Pod[] pods = [Waiting("a", "no room", "web", age: 60), PodOf("runs", "{'nodeName':'n'}")];
+        Assert.Equal("""
+            {"pods":[{"namespace":"ns","name":"a","owner":"ReplicaSet/web",
+            "since":"2026-01-01T00:01:00Z","reason":"no room"}]}
+            """.Replace("\n", ""), PendingFormatter.ToJson(pods, null).ToJsonString());
+    }
+
+    [Fact]
     public void Pending_pods_are_grouped_by_reason_longest_pending_first()
     {
         var pods = new List<Pod> { Waiting("alone", "no room", age: 60), PodOf("runs", "{'nodeName':'n'}") };

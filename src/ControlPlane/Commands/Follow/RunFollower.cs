@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
@@ -10,10 +11,56 @@ namespace ControlPlane.Commands.Follow;
 /// <summary>Prints the progress of a WorkflowRun's steps until the run ends. It waits out a server's outage.</summary>
 internal static class RunFollower
 {
+    private const int LogLineCount = 10;
+
     private static readonly TimeSpan ReconnectDelay = TimeSpan.FromSeconds(1);
 
     /// <exception cref="CommandException">The run failed or was deleted.</exception>
-    public static async Task RunAsync(
+    public static async Task RunAsync(IResourceClient client, ILogSource logs, ResourceObject latest,
+        Terminal terminal, CancellationToken cancellationToken)
+    {
+        var run = await FollowAsync(client, latest, terminal, cancellationToken);
+        if (run.Status.Steps.FirstOrDefault(step => step.Phase == "Failed") is not { } failed) return;
+        var (cause, command) = await ExplainAsync(client, logs, latest.Namespace!, failed.Job, cancellationToken);
+        throw new CommandException(PrintableText.Of($"""
+            step {failed.Name} failed{cause}
+              see why:   controlplane {command} -n {latest.Namespace}
+              try again: controlplane workflow retry -n {latest.Namespace} {latest.Name}
+            """));
+    }
+
+    // Returns the failure with the last lines of its log, and the command that shows more.
+    private static async Task<(string Cause, string Command)> ExplainAsync(
+        IResourceClient client, ILogSource logs, string @namespace, string? job, CancellationToken cancellationToken)
+    {
+        var (cause, command) = ("", $"describe job/{job}");
+        try
+        {
+            var pods = await client.ListAsync(
+                Pod.Resource, new(@namespace, $"batch.kubernetes.io/job-name={job}"), cancellationToken);
+            if (FailedContainer.Among([.. pods.Items.Select(item => item.As<Pod>())]) is not var (pod, container))
+            {
+                return (cause, command);
+            }
+
+            var name = pod.Metadata.Name;
+            cause = $": pod {name} {PodMessages.Outcome(pod).What}";
+            if (container is null) return (cause, $"describe pod/{name}");
+            command = $"logs {name} -c {container}";
+            using var log = new StreamReader(
+                await logs.OpenAsync(@namespace, name, new(container, TailLines: LogLineCount), cancellationToken));
+            while (await log.ReadLineAsync(cancellationToken) is { } line) cause += $"\n    {line}";
+        }
+        catch (Exception error) when (error is IOException or ServerUnreachableException or ApiException)
+        {
+            cause += $"\n    (cannot read its log: {error.Message})";
+        }
+
+        return (cause, command);
+    }
+
+    // Returns the run once it has ended.
+    private static async Task<WorkflowRun> FollowAsync(
         IResourceClient client, ResourceObject latest, Terminal terminal, CancellationToken cancellationToken)
     {
         var (key, printed) = (latest.Key, latest.As<WorkflowRun>().Status.Steps.ToHashSet());
@@ -27,7 +74,7 @@ internal static class RunFollower
                 if (revision is null)
                 {
                     var list = await client.ListAsync(key.Resource, query, cancellationToken);
-                    if (Report(list.Items.SingleOrDefault())) return;
+                    if (Report(list.Items.SingleOrDefault()) is { IsFinished: true } listed) return listed;
                     revision = list.Revision;
                 }
 
@@ -35,7 +82,8 @@ internal static class RunFollower
                 {
                     revision = change.Revision;
                     if (change.Type == WatchEventType.Bookmark) continue;
-                    if (Report(change.Type == WatchEventType.Deleted ? null : change.Object)) return;
+                    var run = Report(change.Type == WatchEventType.Deleted ? null : change.Object);
+                    if (run.IsFinished) return run;
                 }
             }
             catch (ApiException expired) when (expired.Status.Code == 410)
@@ -50,8 +98,7 @@ internal static class RunFollower
             }
         }
 
-        // Returns whether the run has succeeded.
-        bool Report(ResourceObject? item)
+        WorkflowRun Report(ResourceObject? item)
         {
             var run = item?.As<WorkflowRun>() ?? throw new CommandException($"run {key.Name} was deleted");
             foreach (var step in run.Status.Steps.Where(step => step is not { Phase: "Pending", Message: null }))
@@ -62,13 +109,7 @@ internal static class RunFollower
                 terminal.Out.WriteLine(PrintableText.Of($"{name}  {step.Phase,-9}  {detail}".TrimEnd()));
             }
 
-            if (!run.IsFinished) return false;
-            if (run.Status.Steps.FirstOrDefault(step => step.Phase == "Failed") is not { } failed) return true;
-            throw new CommandException(PrintableText.Of($"""
-                step {failed.Name} failed
-                  see why:   controlplane logs -n {key.Namespace} job/{failed.Job}
-                  try again: controlplane workflow retry -n {key.Namespace} {key.Name}
-                """));
+            return run;
         }
     }
 }

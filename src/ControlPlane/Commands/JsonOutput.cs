@@ -1,0 +1,27 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Cli;
+
+namespace ControlPlane.Commands;
+
+/// <summary>The option <c>-o json</c> of a command that otherwise prints text.</summary>
+internal sealed class JsonOutput
+{
+    private readonly Option<string?> _option = new("--output", "-o")
+    {
+        Description = "Output format: json (default: text)",
+        HelpName = "FORMAT",
+    };
+
+    public static JsonOutput AddTo(Command command)
+    {
+        var output = new JsonOutput();
+        command.Add(output._option.AcceptOnlyFromAmong("json"));
+        return output;
+    }
+
+    public static void Print(Terminal terminal, JsonObject document) =>
+        terminal.Out.WriteLine(document.ToJsonString(new() { WriteIndented = true }));
+
+    public bool IsWanted(ParseResult parsed) => parsed.GetValue(_option) is not null;
+}

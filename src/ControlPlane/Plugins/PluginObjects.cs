@@ -1,0 +1,60 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Roles;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.Commands;
+using ControlPlane.PluginHosting;
+
+namespace ControlPlane.Plugins;
+
+/// <summary>Handles the objects of a plug-in's kinds, which outlive it.</summary>
+internal static class PluginObjects
+{
+    /// <summary>Adds the kinds that a plug-in defines to the role <c>view</c>, which dashboard tokens have.</summary>
+    /// <returns>The name of the ClusterRole that does so, or null if it defines none.</returns>
+    public static async Task<string?> AllowViewingAsync(
+        IResourceClient client, string plugin, PluginDeclaration declaration, CancellationToken cancellationToken)
+    {
+        JsonNode[] rules = [.. declaration.NamesIn("defines").Select(name => name.Split('.', 2))
+            .Select(parts => new PluginRule(parts[^1], parts[0], ["get", "list", "watch"], []).ToDocument())];
+        if (rules.Length == 0) return null;
+        var key = new ResourceKey(ClusterRole.Resource, null, $"controlplane:plugin:{plugin}:view");
+        var labels = new JsonObject { ["rbac.authorization.k8s.io/aggregate-to-view"] = "true" };
+        var role = new JsonObject
+        {
+            ["apiVersion"] = key.Resource.Kind.ApiVersion,
+            ["kind"] = key.Resource.Kind.Kind,
+            ["metadata"] = new JsonObject { ["name"] = key.Name, ["labels"] = labels },
+            ["rules"] = new JsonArray(rules),
+        };
+        await client.PatchAsync(key, null, PatchKind.Apply, Manifests.Bytes(role),
+            new("controlplane-plugin") { Force = true }, cancellationToken);
+        return key.Name;
+    }
+
+    /// <summary>Returns the objects that cannot be deleted without the plug-in, each with its finalizer.</summary>
+    public static async Task<List<(ResourceObject Item, string Finalizer)>> FinalizedAsync(
+        Cluster cluster, string plugin, PluginDeclaration declaration, CancellationToken cancellationToken)
+    {
+        var found = new List<(ResourceObject, string)>();
+        foreach (var name in declaration.NamesIn("reconciles").Distinct())
+        {
+            if (await cluster.Discovery.FindByUserInputAsync(name, cancellationToken) is not { } resource) continue;
+            var isOwnKind = declaration.NamesIn("defines").Contains(name);
+            foreach (var item in (await cluster.Client.ListAsync(resource, new(), cancellationToken)).Items)
+            {
+                var finalizers = item.ToDocument().Texts("metadata", "finalizers");
+                if (finalizers.Find(one => IsFinalizerOf(plugin, one, isOwnKind)) is { } own) found.Add((item, own));
+            }
+        }
+
+        return found;
+    }
+
+    // A plug-in can choose its finalizer's name, so on its own kinds all but those of the garbage collector count.
+    internal static bool IsFinalizerOf(string plugin, string finalizer, bool isOwnKind) =>
+        isOwnKind ? finalizer is not ("orphan" or "foregroundDeletion")
+            : finalizer.StartsWith($"controlplane.dev/{plugin}.", StringComparison.Ordinal);
+}
