@@ -69,7 +69,7 @@ internal sealed class LoadBalancerController(
     {
         var byService = slices.Views<EndpointSlice>()
             .ToLookup(slice => new ObjectName(slice.Metadata.Namespace, slice.ServiceName ?? ""));
-        var all = services.Where(service => service.UsesDefaultLoadBalancer)
+        var all = services.Where(service => service is { UsesDefaultLoadBalancer: true, IsProxied: true })
             .OrderBy(service => service.Metadata.CreationTimestamp)
             .Select(one => new ServiceDnatRules(one, byService[NameOf(one)], network.NodeName, network.NodeAddress));
         var problems = new List<NetworkWarning<Service>>();

@@ -49,6 +49,12 @@ internal sealed class NetworkCache(string data)
         set => CacheFile.Write(PathOf("features"), new JsonObject { ["isolatesTenants"] = value });
     }
 
+    public ExternalIpRanges ExternalIps
+    {
+        get => new(CacheFile.Read(PathOf("external-ips"), json => json).Text("ranges"));
+        set => CacheFile.Write(PathOf("external-ips"), new JsonObject { ["ranges"] = value.Setting });
+    }
+
     /// <summary>The UIDs of the running pods whose host ports exceeded their budget.</summary>
     public IReadOnlyCollection<string> PodsWithoutHostPorts
     {
@@ -93,7 +99,11 @@ internal sealed class NetworkCache(string data)
 
     public void Save(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
     {
-        Write(services.Select(service => new Service { Metadata = Trim(service.Metadata), Spec = service.Spec }));
+        Write(services.Select(service => new Service
+        {
+            Metadata = Trim(service.Metadata) with { Labels = service.Metadata.Labels },
+            Spec = service.Spec,
+        }));
         Write(slices.Select(slice => slice with
         {
             Metadata = Trim(slice.Metadata) with { Labels = slice.Metadata.Labels },

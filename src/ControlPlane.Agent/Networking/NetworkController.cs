@@ -26,6 +26,8 @@ internal sealed class NetworkController(
 
     private static readonly TimeSpan RangesTimeout = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
+
     // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
 
@@ -86,11 +88,14 @@ internal sealed class NetworkController(
 
         // Not awaited, because servers of older releases deny this watch. Until it syncs, the cached switch applies.
         var switches = group.Watch(ClusterFeature.Key);
+        var hadSwitches = false;
         return ([services, slices], Apply);
 
         Task Apply()
         {
-            if (switches.Views<ConfigMap>() is [_] known) network.Budgets.SetFeatures(known);
+            var found = switches.Views<ConfigMap>();
+            if (found.Count > 0 || hadSwitches) network.Budgets.SetFeatures(found);
+            hadSwitches = found.Count > 0;
             warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
                     service.Metadata.Namespace, service.Metadata.Name)));
@@ -125,9 +130,10 @@ internal sealed class NetworkController(
             var (required, apply) = watch(group);
             foreach (var informer in required) await informer.WhenSynced(cancellationToken);
             group.Signal();
-            while (await group.WaitAsync(null, cancellationToken))
+            for (var isApplied = true; ;)
             {
-                await ApplyAsync(apply, subject);
+                await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);
+                isApplied = await TryApplyAsync(apply, subject);
                 await Task.Delay(DebounceInterval, time, cancellationToken);
             }
         }
@@ -155,19 +161,23 @@ internal sealed class NetworkController(
         }
     }
 
-    private async Task ApplyAsync(Func<Task> apply, string subject)
+    /// <returns>False if a retry can help.</returns>
+    private async Task<bool> TryApplyAsync(Func<Task> apply, string subject)
     {
         try
         {
             await apply();
+            return true;
         }
         catch (NetlinkException rejection)
         {
             logger.LogWarning("{Goal} cannot be reached from this node: {Reason}", subject, rejection.Message);
+            return rejection.IsPermanent;
         }
         catch (Exception error)
         {
-            logger.LogError(error, "failed to update the rules for {Goal}; retrying at the next change", subject);
+            logger.LogError(error, "failed to update the rules for {Goal}; retrying", subject);
+            return false;
         }
     }
 }

@@ -26,6 +26,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     private readonly string _table = TableOf(data);
     private readonly string _proxyMarkerFile = ProxyMarkerOf(data);
     private readonly Lock _lock = new();
+    private readonly UdpFlows _udpFlows = new();
     private readonly Dictionary<string, ImmutableArray<DnatRule>> _rulesByOwner = [];
     private IPNetwork? _written;
     private ImmutableArray<IPNetwork> _clusterPodCidrs = [IPNetwork.Parse(ClusterNetwork.Pods)];
@@ -158,16 +159,8 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
 
         // Load balancers have sockets of their own.
         _proxies?.Set(forwards.FindAll(forward => forward.PortUse is null));
-        var before = _applied ?? [];
         _applied = forwards;
-        try
-        {
-            if (_hasNftables) UdpFlows.DeleteStale(before, forwards);
-        }
-        catch (NetlinkException rejection) when (rejection.IsPermanent)
-        {
-            // The kernel lacks ctnetlink. Stale flows then expire once their clients go idle.
-        }
+        if (_hasNftables) _udpFlows.DeleteStale(forwards);
     }
 
     private void WriteTableWithFallback(IPNetwork range, List<DnatRule> forwards)

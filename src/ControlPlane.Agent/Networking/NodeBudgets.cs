@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -15,6 +16,9 @@ internal sealed class NodeBudgets(NetworkCache cache)
 
     /// <summary>Whether <see cref="ClusterFeature.TenantIsolation"/> was enabled when it was last read.</summary>
     public bool IsolatesTenants => _isolatesTenants;
+
+    /// <summary>The external addresses that Services may claim.</summary>
+    public ExternalIpRanges ExternalIps { get; private set; } = cache.ExternalIps;
 
     public SharedBudget ServiceRules { get; } = Restore(cache, "service", "nftables rules", 100_000, 20_000);
 
@@ -37,6 +41,8 @@ internal sealed class NodeBudgets(NetworkCache cache)
     {
         var isEnabled = switches.Exists(ClusterFeature.TenantIsolation.IsEnabledIn);
         if (isEnabled != _isolatesTenants) cache.IsolatesTenants = _isolatesTenants = isEnabled;
+        var external = ExternalIpRanges.Of(switches.FirstOrDefault());
+        if (external != ExternalIps) cache.ExternalIps = ExternalIps = external;
     }
 
     private static SharedBudget Restore(NetworkCache cache, string name, string unit, long sum, long perNamespace) =>

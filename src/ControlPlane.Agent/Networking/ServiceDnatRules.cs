@@ -25,7 +25,9 @@ internal sealed class ServiceDnatRules
     /// <param name="nodeAddress">
     /// The address on which a LoadBalancer gets one rule for each port. Null for the cluster IP and the node ports.
     /// </param>
-    public ServiceDnatRules(Service service, IEnumerable<EndpointSlice> slices, string node, IPAddress? nodeAddress)
+    /// <param name="external">The ranges in which external IPs get rules too, or null for none.</param>
+    public ServiceDnatRules(Service service, IEnumerable<EndpointSlice> slices, string node, IPAddress? nodeAddress,
+        ExternalIpRanges? external = null)
     {
         (Service, _nodeAddress) = (service, nodeAddress);
         _byPortName = (
@@ -41,15 +43,17 @@ internal sealed class ServiceDnatRules
             // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
             _sources = [.. (spec.LoadBalancerSourceRanges ?? [])
                 .Select(text => Ipv4Cidr.TryParse(text) ?? new(IPAddress.Any, 32))];
-            foreach (var port in spec.Ports) Add(port, nodeAddress, port.Port, spec.ExternalTrafficPolicy);
+            foreach (var port in spec.Ports) Add(port, [nodeAddress], port.Port, spec.ExternalTrafficPolicy);
         }
         // Headless and ExternalName Services have no cluster IP.
-        else if (ParseIpv4(spec.ClusterIP) is { } address)
+        else if (service.IsProxied && ParseIpv4(spec.ClusterIP) is { } address)
         {
+            IPAddress?[] others = [.. (external?.Allowed(spec.ExternalIPs ?? []) ?? []).Select(IPAddress.Parse)];
             foreach (var port in spec.Ports)
             {
-                Add(port, address, port.Port, spec.InternalTrafficPolicy);
-                if (port.NodePort is > 0 and var own) Add(port, null, own, spec.ExternalTrafficPolicy);
+                if (others.Length > 0) Add(port, others, port.Port, spec.ExternalTrafficPolicy);
+                Add(port, [address], port.Port, spec.InternalTrafficPolicy);
+                if (port.NodePort is > 0 and var own) Add(port, [null], own, spec.ExternalTrafficPolicy);
             }
         }
     }
@@ -70,7 +74,7 @@ internal sealed class ServiceDnatRules
     /// <param name="amount">Below the claim's minimum, there are no rules.</param>
     public List<DnatRule> Build(long amount)
     {
-        if (CostOf(int.MaxValue) <= amount) return _entries.ConvertAll(entry => RuleOf(entry, int.MaxValue));
+        if (CostOf(int.MaxValue) <= amount) return RulesOf(int.MaxValue);
         var (fitting, exceeding) = (0, (int)amount + 1);
         while (exceeding - fitting > 1)
         {
@@ -79,17 +83,17 @@ internal sealed class ServiceDnatRules
             else exceeding = middle;
         }
 
-        return fitting == 0 ? [] : _entries.ConvertAll(entry => RuleOf(entry, fitting));
+        return fitting == 0 ? [] : RulesOf(fitting);
     }
 
     private static IPAddress? ParseIpv4(string? text) =>
         IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetwork
             ? address : null;
 
-    private void Add(ServicePort port, IPAddress? address, int number, string? policy)
+    private void Add(ServicePort port, IPAddress?[] addresses, int number, string? policy)
     {
         var (name, isLocal) = (port.Name ?? "", policy == "Local");
-        _entries.Add(new(name, address, DnatRule.ProtocolOf(port.Protocol), number, isLocal,
+        _entries.Add(new(name, addresses, DnatRule.ProtocolOf(port.Protocol), number, isLocal,
             _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: true, isLocal).Length),
             _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: false, isLocal).Length)));
     }
@@ -97,14 +101,22 @@ internal sealed class ServiceDnatRules
     private long CostOf(int targetsMax) => _entries.Sum(entry =>
     {
         var targets = Math.Min(targetsMax, entry.ReadyCount > 0 ? entry.ReadyCount : entry.DrainingCount);
-        return Math.Max(1, targets) + (IsSticky && targets > 1 ? StickyRuleCount : 0) + _sources.Length
-            + (entry.KeepsFlows ? Math.Min(targetsMax - 1, entry.DrainingCount) : 0);
+        return entry.Addresses.Length * (Math.Max(1, targets) + (IsSticky && targets > 1 ? StickyRuleCount : 0)
+            + _sources.Length + (entry.KeepsFlows ? Math.Min(targetsMax - 1, entry.DrainingCount) : 0));
     });
+
+    private List<DnatRule> RulesOf(int targetsMax) =>
+    [
+        .. from entry in _entries
+           let rule = RuleOf(entry, targetsMax)
+           from address in entry.Addresses
+           select rule with { Address = address },
+    ];
 
     private DnatRule RuleOf(Entry entry, int targetsMax)
     {
         var backends = _byPortName[entry.PortName];
-        return new(entry.Address, entry.Protocol, entry.Port, TargetsOf(entry, entry.ReadyCount > 0, targetsMax))
+        return new(null, entry.Protocol, entry.Port, TargetsOf(entry, entry.ReadyCount > 0, targetsMax))
         {
             IsSticky = IsSticky,
             Draining = entry.KeepsFlows ? TargetsOf(entry, isReady: false, targetsMax - 1) : [],
@@ -126,8 +138,8 @@ internal sealed class ServiceDnatRules
             .Distinct().Take(countMax).OrderBy(target => target.ToString(), StringComparer.Ordinal),
     ];
 
-    /// <summary>One destination of clients. The counts include an endpoint twice if two slices list it.</summary>
-    private sealed record Entry(string PortName, IPAddress? Address, byte Protocol, int Port, bool IsLocal,
+    /// <summary>A port on some addresses. The counts include an endpoint twice if two slices list it.</summary>
+    private sealed record Entry(string PortName, IPAddress?[] Addresses, byte Protocol, int Port, bool IsLocal,
         long ReadyCount, long DrainingCount)
     {
         public bool KeepsFlows => Protocol == DnatRule.Udp && ReadyCount > 0;

@@ -22,7 +22,7 @@ internal sealed record ServiceTable(
         {
             try
             {
-                wanted.Add(new(service, SlicesOf(service), node, nodeAddress: null));
+                wanted.Add(new(service, SlicesOf(service), node, nodeAddress: null, budgets.ExternalIps));
             }
             catch (Exception error) when (onFailure is not null)
             {

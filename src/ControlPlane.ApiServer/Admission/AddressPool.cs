@@ -51,7 +51,10 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
 
     public static long NumberOf(IPAddress address) => BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes());
 
-    /// <summary>Returns false if <c>text</c> is not an IPv4 address.</summary>
+    /// <summary>
+    /// Reads a stored address as agents do. Earlier releases stored some with leading zeros, which stay octal so that
+    /// they keep their address. Check new ones with <see cref="Ipv4Range"/>.
+    /// </summary>
     public static bool TryNumber(string text, out long number)
     {
         var isAddress = IPAddress.TryParse(text, out var address)

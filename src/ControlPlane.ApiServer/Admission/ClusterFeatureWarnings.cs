@@ -1,6 +1,7 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
@@ -38,6 +39,21 @@ internal static class ClusterFeatureWarnings
     private static void CheckService(AdmissionRequest request)
     {
         var spec = request.Object.Object("spec") ?? [];
+        var external = spec.Texts("externalIPs");
+        if (external.Except(ExternalIpRanges.Of(request.View.Switches()).Allowed(external)).FirstOrDefault() is { } ip)
+        {
+            request.Warnings.Add($"spec.externalIPs: {ip} has no effect; an administrator can add its range to "
+                + $"{ExternalIpRanges.Key} in the ConfigMap {ClusterFeature.Key.Namespace}/{ClusterFeature.Key.Name}");
+        }
+
+        // The built-in load balancer needs no health check: it publishes only the nodes that have a ready pod.
+        if (spec.Has("healthCheckNodePort")
+            && (spec.Has("loadBalancerClass") || !request.View.IsEnabled(ClusterFeature.LoadBalancer)))
+        {
+            request.Warnings.Add("spec.healthCheckNodePort: has no effect: nodes do not listen on it; let the load "
+                + "balancer check the node port instead");
+        }
+
         if (spec.Text("type") != "LoadBalancer" || spec.Has("loadBalancerClass")) return;
         if (Require(request, ClusterFeature.LoadBalancer, "spec.type") && spec.Has("loadBalancerIP"))
         {

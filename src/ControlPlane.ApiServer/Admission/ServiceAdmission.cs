@@ -10,7 +10,8 @@ internal sealed class ServiceAdmission : AdmissionPlugin
 
     public override void Allocate(AdmissionRequest request)
     {
-        if (ServiceAllocator.Admit(request.Object!, request.OldObject, request.View) is not { } isFree) return;
+        var comparison = ServiceAllocator.Admit(request.Object!, request.OldObject, request.View, request.Warnings);
+        if (comparison is not { } isFree) return;
         request.Require(isFree);
         // Not a valid namespace name, so it is distinct from the locks of quotas.
         request.LockKey = "/services";

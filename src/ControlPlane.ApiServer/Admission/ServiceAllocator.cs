@@ -27,17 +27,18 @@ internal sealed class ServiceAllocator
     private readonly JsonObject _before;
     private readonly string _name;
     private readonly StoreView _view;
+    private readonly List<string> _warnings;
     private readonly FieldErrors _errors = new();
     private readonly Lazy<Allocations> _allocations;
     private bool _hasAllocated;
 
-    private ServiceAllocator(JsonObject service, JsonObject? existing, StoreView view)
+    private ServiceAllocator(JsonObject service, JsonObject? existing, StoreView view, List<string> warnings)
     {
         _spec = service.Object("spec") ?? [];
         _before = existing?.Object("spec") ?? [];
         var metadata = service.Metadata();
         _name = $"{metadata.Text("namespace")}/{metadata.Text("name")}";
-        _view = view;
+        (_view, _warnings) = (view, warnings);
         _allocations =
             new(() => AllocationsOfOthers(
                 ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name"))));
@@ -47,9 +48,9 @@ internal sealed class ServiceAllocator
     /// <param name="existing">The stored Service, or null on create.</param>
     /// <returns>The comparison that guarantees they are still free at commit, or null if none was allocated.</returns>
     /// <exception cref="ApiException">422 for an address or port that is already allocated or out of range.</exception>
-    public static Compare? Admit(JsonObject service, JsonObject? existing, StoreView view)
+    public static Compare? Admit(JsonObject service, JsonObject? existing, StoreView view, List<string> warnings)
     {
-        var admission = new ServiceAllocator(service, existing, view);
+        var admission = new ServiceAllocator(service, existing, view, warnings);
         admission.AdmitAddress();
         admission.AdmitPorts();
         admission.CheckNamespaceLimit(service.Text("metadata", "namespace"));
@@ -91,10 +92,20 @@ internal sealed class ServiceAllocator
         }
 
         if (given.Length == 0) given = _spec.Texts("clusterIPs").FirstOrDefault(before);
+        if (given != before) given = WithoutLeadingZeros(given);
         if (given.Length == 0) given = AllocateAddress();
         else if (given != before && given != "None") CheckAddress(given);
         _spec["clusterIP"] = given;
         _spec["clusterIPs"] = new JsonArray(given);
+    }
+
+    // Kubernetes reads such digits as decimal, and .NET as octal. Storing the canonical form leaves no doubt.
+    private string WithoutLeadingZeros(string address)
+    {
+        var canonical = string.Join(
+            '.', address.Split('.').Select(part => part.Length < 2 ? part : part[..^1].TrimStart('0') + part[^1]));
+        if (canonical != address) _warnings.Add($"spec.clusterIP: \"{address}\" is read and stored as \"{canonical}\"");
+        return canonical;
     }
 
     private string AllocateAddress()
@@ -115,7 +126,7 @@ internal sealed class ServiceAllocator
     {
         _hasAllocated = true;
         var value = $"[\"{given}\"]";
-        if (!AddressPool.TryNumber(given, out var number))
+        if (Ipv4Range.TryParse($"{given}/32") is not { First: var number })
         {
             _errors.Invalid(
                 "spec.clusterIPs[0]", $"\"{given}\"", "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)");

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 
@@ -33,7 +34,9 @@ internal static class NetworkFields
 
     public static Record OfService(Record record) => Edit(record, static service =>
     {
-        Retain(service.Object("metadata"), "name", "namespace", "uid", "creationTimestamp");
+        Retain(service.Object("metadata"), "name", "namespace", "uid", "creationTimestamp", "labels");
+        Retain(service.Object("metadata", "labels"), Service.UnproxiedLabels.AsSpan());
+        if (service.Object("metadata", "labels") is { Count: 0 }) service.Metadata().Remove("labels");
         service.Remove("status");
     });
 

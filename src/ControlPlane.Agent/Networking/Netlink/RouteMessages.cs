@@ -25,6 +25,15 @@ internal static class RouteMessages
                 .PutString(3, "eth0").Put(1, other).PutInt32(4, mtu).PutInt32(28, network)))));
     }
 
+    /// <summary>Returns the IPv4 addresses of all links. Sends the batch.</summary>
+    public static HashSet<IPAddress> ListAddresses(this NetlinkSocket socket)
+    {
+        const int getAddress = 22, dump = 0x300, headerBytes = 8, local = 2;
+        socket.Add("list addresses", getAddress, dump, new NetlinkMessage([Ipv4, 0, 0, 0, 0, 0, 0, 0]));
+        return [.. socket.Send().Select(reply => NetlinkAttributes.Find(reply.AsSpan(headerBytes), local).ToArray())
+            .Where(address => address.Length > 0).Select(address => new IPAddress(address))];
+    }
+
     /// <summary>Creates a VXLAN link, down and with learning disabled.</summary>
     public static void AddVxlan(
         this NetlinkSocket socket, string name, byte[] address, int networkId, int port, int mtu)

@@ -1,34 +1,50 @@
 using System.Buffers.Binary;
 using System.Net;
-using System.Net.NetworkInformation;
 using ControlPlane.Agent.Networking.Netlink;
 
 namespace ControlPlane.Agent.Networking.Nftables;
 
 /// <summary>
 /// Deletes stale UDP flows from conntrack. The kernel picks a flow's endpoint once and UDP has no close, so a client
-/// that keeps sending would stay pinned to a deleted pod.
+/// that keeps sending would stay pinned to a deleted pod. Not thread-safe.
 /// </summary>
-internal static class UdpFlows
+internal sealed class UdpFlows
 {
     private const int ConntrackGet = 1 << 8 | 1, ConntrackDelete = 1 << 8 | 2, Dump = 0x300;
     private const int OriginalTuple = 1, ReplyTuple = 2, Zone = 18;
     private const int Addresses = 1, Protocol = 2;
 
+    // The destinations whose flows may be stale. They stay here until a cleanup succeeds.
+    private readonly HashSet<(IPAddress? Address, int Port)> _changed = [];
+    private Dictionary<(IPAddress? Address, int Port), HashSet<IPEndPoint>> _current = [];
+
     /// <summary>
-    /// Deletes the flows that a rule change invalidated. Call after the change, so that their next packets match the
-    /// new rules.
+    /// Deletes the flows that the changes since the last successful call invalidated. Call after a change, so that
+    /// their next packets match the new rules.
     /// </summary>
-    /// <exception cref="NetlinkException">The kernel lacks ctnetlink.</exception>
-    public static void DeleteStale(IEnumerable<DnatRule> before, IEnumerable<DnatRule> after)
+    /// <exception cref="NetlinkException">The cleanup failed, and the next call repeats it.</exception>
+    public void DeleteStale(IEnumerable<DnatRule> rules)
     {
-        var (old, current) = (ByEntry(before), ByEntry(after));
-        var changed = old.Keys.Union(current.Keys).Where(entry =>
-            !old.TryGetValue(entry, out var was) || !current.TryGetValue(entry, out var now) || !was.IsSubsetOf(now))
-            .ToHashSet();
-        if (changed.Count == 0) return;
-        var local = NetworkInterface.GetAllNetworkInterfaces()
-            .SelectMany(link => link.GetIPProperties().UnicastAddresses).Select(own => own.Address).ToHashSet();
+        var old = _current;
+        _current = ByEntry(rules);
+        _changed.UnionWith(old.Keys.Union(_current.Keys).Where(entry =>
+            !old.TryGetValue(entry, out var was) || !_current.TryGetValue(entry, out var now) || !was.IsSubsetOf(now)));
+        try
+        {
+            if (_changed.Count > 0) DeleteChanged();
+        }
+        catch (NetlinkException rejection) when (rejection.IsPermanent)
+        {
+            // The kernel lacks ctnetlink. Stale flows then expire once their clients go idle.
+        }
+
+        _changed.Clear();
+    }
+
+    private void DeleteChanged()
+    {
+        using var routes = NetlinkSocket.ForRoutes();
+        var local = routes.ListAddresses();
         using var socket = NetlinkSocket.ForNetfilter();
         socket.Add("list conntrack entries", ConntrackGet, Dump, NftablesBatch.Message());
         foreach (var flow in socket.Send())
@@ -37,10 +53,10 @@ internal static class UdpFlows
                 || EndpointOf(flow, ReplyTuple, isSource: true) is not { } backend) continue;
             (IPAddress? Address, int Port) entry = (destination.Address, destination.Port);
             var isLocal = local.Contains(destination.Address) || IPAddress.IsLoopback(destination.Address);
-            if (isLocal && !old.ContainsKey(entry) && !current.ContainsKey(entry)) entry.Address = null;
+            if (isLocal && !_changed.Contains(entry) && !_current.ContainsKey(entry)) entry.Address = null;
 
             // A flow that started before its rule existed was never translated, so it is stale too.
-            var isStale = changed.Contains(entry) && (current.TryGetValue(entry, out var valid)
+            var isStale = _changed.Contains(entry) && (_current.TryGetValue(entry, out var valid)
                 ? !valid.Contains(backend) : !backend.Equals(destination));
             if (isStale) Delete(socket, flow);
         }

@@ -29,6 +29,14 @@ public sealed record Service : IResource<Service>
     [JsonIgnore]
     public bool FollowsPods => Spec.Type != "ExternalName" && Spec.Selector is { Count: > 0 };
 
+    /// <summary>The labels with which agents leave a Service to another proxy.</summary>
+    public static ImmutableArray<string> UnproxiedLabels { get; } =
+        ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"];
+
+    /// <summary>Whether the Service has none of the <see cref="UnproxiedLabels"/>.</summary>
+    [JsonIgnore]
+    public bool IsProxied => Metadata.Labels is not { } labels || !UnproxiedLabels.Any(labels.ContainsKey);
+
     /// <summary>Whether the service has no cluster IP, so that DNS returns the pod addresses.</summary>
     [JsonIgnore]
     public bool IsHeadless => Spec.ClusterIP == "None";
@@ -53,6 +61,9 @@ public sealed record ServiceSpec
 
     /// <summary>An address, or <c>None</c> for a headless service.</summary>
     public string? ClusterIP { get; init; }
+
+    /// <summary>Further addresses of the Service. See <see cref="ExternalIpRanges"/>.</summary>
+    public IReadOnlyList<string>? ExternalIPs { get; init; }
 
     /// <summary>The DNS name that an <c>ExternalName</c> service is an alias for.</summary>
     public string? ExternalName { get; init; }

@@ -76,6 +76,13 @@ public sealed class NftablesRulesTests
         Assert.True(client.Connected);
     });
 
+    [Fact]
+    public void The_local_addresses_are_listed() => InOwnNetwork(_ =>
+    {
+        using var routes = NetlinkSocket.ForRoutes();
+        Assert.Equal([IPAddress.Loopback, Range.BaseAddress], routes.ListAddresses());
+    });
+
     private static UdpClient Listen() =>
         new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMilliseconds } };
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Text.Json;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.Services;
@@ -86,6 +87,30 @@ public sealed class ServiceDnatRulesTests
             [slice], "n1", null).Build(long.MaxValue).Single();
         Assert.Equal(expected, !forward.Targets.IsEmpty ? $"{forward.Targets.Single().Address}"
             : forward.DropsPackets ? "drop" : "reject");
+    }
+
+    [Theory]
+    [InlineData("", "10.96.0.7")]
+    [InlineData("nonsense, 192.0.2.0/28", "192.0.2.9 10.96.0.7")]
+    public void External_addresses_are_routed_only_inside_the_allowed_ranges(string ranges, string expected)
+    {
+        var service = Named("web", "10.96.0.7", new ServicePort { Port = 80 });
+        var spec = JsonSerializer.Deserialize(
+            """{"spec": {"clusterIP": "10.96.0.7", "externalIPs": ["192.0.2.9", "192.0.2.99", "fd00::1"]}}""",
+            Service.TypeInfo)!.Spec with { Ports = service.Spec.Ports };
+        var rules = new ServiceDnatRules(service with { Spec = spec }, [], "n1", null, new(ranges));
+        Assert.Equal(expected, string.Join(' ', rules.Build(rules.Claim.Cost).Select(rule => rule.Address)));
+        Assert.Equal(expected.Split(' ').Length, rules.Claim.Cost);
+    }
+
+    [Theory]
+    [InlineData("service.kubernetes.io/service-proxy-name")]
+    [InlineData("service.kubernetes.io/headless")]
+    public void A_service_for_another_proxy_gets_no_rules(string label)
+    {
+        var service = Named("web", "10.96.0.7", new ServicePort { Port = 80 });
+        var labels = ImmutableDictionary<string, string>.Empty.Add(label, "");
+        Assert.Empty(Texts([service with { Metadata = service.Metadata with { Labels = labels } }]));
     }
 
     [Fact]

@@ -106,6 +106,38 @@ public sealed class TenancyTests
             + $"ports: [{{port: 80, nodePort: {port}}}]}}";
     }
 
+    [Fact]
+    public async Task A_cluster_IP_with_leading_zeros_is_decimal_and_can_be_applied_again()
+    {
+        await using var api = await TestPipeline.StartAsync();
+        var request = TestPipeline.Request();
+        var service = await api.CreateAsync(Service.Resource, "a", At("10.96.00.039"), request);
+        Assert.Contains("is read and stored as \"10.96.0.39\"", Assert.Single(request.Warnings));
+        service = await api.PatchAsync(service.Key, At("10.96.00.039"));
+        Assert.Equal("10.96.0.39", service.As<Service>().Spec.ClusterIP);
+        foreach (var address in (string[])["10.96.0.39", "10.96.40", "10.96.0.0x30"])
+        {
+            await Assert.ThrowsAsync<ApiException>(() => api.CreateAsync(Service.Resource, "b", At(address)));
+        }
+
+        static string At(string address) => $"spec: {{clusterIP: '{address}', ports: [{{port: 80}}]}}";
+    }
+
+    [Theory]
+    [InlineData("192.0.2.9", 0)]
+    [InlineData("198.51.100.9", 1)]
+    public async Task An_external_IP_outside_the_allowed_ranges_draws_a_warning(string address, int count)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
+            "metadata: {namespace: kube-system}, data: {external-ip-ranges: 192.0.2.0/24}");
+        var request = TestPipeline.Request();
+        await api.CreateAsync(
+            Service.Resource, "a", $"spec: {{externalIPs: [{address}], ports: [{{port: 80}}]}}", request);
+        Assert.Equal(count, request.Warnings.Count(warning => warning.Contains($"{address} has no effect")));
+    }
+
     private static string InQueue(string queue) => $"metadata: {{labels: {{controlplane.dev/queue: {queue}}}}}";
 
     private static string PodOn(string node, int cpu) =>
