@@ -13,6 +13,9 @@ internal sealed class ImageWorkload(IReadOnlyList<ClientConfig> servers) : IDisp
     private const string Repository = "/v2/default/work";
     private const string ManifestType = "application/vnd.oci.image.manifest.v1+json";
 
+    // Every replaced server copies all images, so more of them would leave less time for faults.
+    private static readonly TimeSpan PushInterval = TimeSpan.FromSeconds(8);
+
     private readonly HttpClient _http =
         new(new SocketsHttpHandler { SslOptions = ClientTls.Of(servers[0]), UseProxy = false })
         {
@@ -28,7 +31,7 @@ internal sealed class ImageWorkload(IReadOnlyList<ClientConfig> servers) : IDisp
         for (var round = 0; !stop.IsCancellationRequested; round++)
         {
             await TryPushAsync(round % servers.Count);
-            await Task.WhenAny(Task.Delay(TimeSpan.FromSeconds(2), stop));
+            await Task.WhenAny(Task.Delay(PushInterval, stop));
         }
     }
 

@@ -54,7 +54,7 @@ internal sealed class ServerReplacement(Members hosts, Group group, ImageWorkloa
             "add" => row is not null,
             _ => row?.Contains("learner") == false,
         };
-        var problem = $"member {string.Join(' ', words)}: {result.Error.Trim()}";
+        var problem = $"member {string.Join(' ', words)}: {result.Error.Trim().Split('\n')[^1]}";
         group.Log(problem);
         return isDone ? null : problem;
 
