@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
@@ -70,7 +71,7 @@ public static class PlacementPlanner
         var byKey = cluster.ToDictionary(item => item.Key);
         var state = new ClusterState(new((resource, @namespace, name) =>
             byKey.GetValueOrDefault(new(resource, @namespace, name))));
-        foreach (var item in cluster.Concat(wanted)) state.Apply(new(null, item));
+        foreach (var item in cluster.Concat(wanted.Select(WithoutStartOrder))) state.Apply(new(null, item));
         state.Refresh();
         var places = new Dictionary<string, PlannedPod>();
         while (state.Place(PlacementsMax) is { Count: > 0 } placed)
@@ -96,6 +97,16 @@ public static class PlacementPlanner
 
         // The scheduler ignores pods that are gated, use another scheduler or already have a node.
         return [.. wanted.Select(pod => places.GetValueOrDefault(pod.Uid) ?? Unmanaged(pod))];
+    }
+
+    // That gate only delays a pod, and the plan shows where it runs afterward.
+    private static ResourceObject WithoutStartOrder(ResourceObject pod)
+    {
+        if (pod.As<Pod>().Spec.SchedulingGates is not [{ Name: StartOrder.Gate }]) return pod;
+        var document = pod.ToDocument();
+        document["spec"]!.AsObject().Remove("schedulingGates");
+        return new(pod.Resource, pod.Namespace, pod.Name, pod.Uid, pod.ResourceVersion,
+            Encoding.UTF8.GetBytes(document.ToJsonString()));
     }
 
     private static PlannedPod Unmanaged(ResourceObject item)

@@ -19,7 +19,7 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
 {
     /// <summary>
     /// The annotation of a ReplicaSet or DaemonSet with the dependencies that were met for one of its pods. Its later
-    /// pods are replacements, which a deleted Job or one lost replica of a dependency must not block.
+    /// pods are replacements, which a dependency must not block if it was deleted or still has a replica.
     /// </summary>
     private const string Met = "controlplane.dev/depends-on-met";
 
@@ -42,13 +42,25 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
         var wanted = resource.Metadata.Annotations?.GetValueOrDefault(StartOrder.DependsOn) ?? "";
         var set = owner?.Kind == "ReplicaSet" ? world.Get<ReplicaSet>(place, owner.Name) : null;
         var daemons = owner?.Kind == "DaemonSet" ? world.Get<DaemonSet>(place, owner.Name) : null;
-        var isReplacement = (set?.Metadata ?? daemons?.Metadata)?.Annotations?.GetValueOrDefault(Met) == wanted;
-        var obstacle = DeleteReplacedJobs(resource, world, plan) ?? (StartOrder.Parse(wanted) ?? [])
+        var job = owner?.Kind == "Job" ? world.Get<Job>(place, owner.Name) : null;
+        var workload = set?.Metadata ?? daemons?.Metadata ?? job?.Metadata;
+        if (owner is { Kind: "ReplicaSet" or "DaemonSet" or "Job" } && workload is null)
+        {
+            return Wait(resource, $"its {owner.Kind} {owner.Name}", world, plan);
+        }
+
+        // Only the workload's template may cause a write to another object. The right to create a pod, which a
+        // framework has, must not suffice to delete a Job.
+        var template = (set?.Spec.Template ?? daemons?.Spec.Template ?? job?.Spec.Template)?.Metadata.Annotations;
+        var series = template?.GetValueOrDefault(StartOrder.ReplacesJob);
+        var isReplacement = workload?.Annotations?.GetValueOrDefault(Met) == wanted;
+        var obstacle = series is null ? null : DeleteReplacedJobs(series, workload!, world, plan);
+        obstacle ??= (StartOrder.Parse(wanted) ?? [])
             .Select(dependency => ObstacleOf(dependency, place, isReplacement, world))
             .FirstOrDefault(found => found is not null);
         if (obstacle is not null) return Wait(resource, obstacle, world, plan);
 
-        if (!isReplacement && wanted.Length > 0)
+        if (!isReplacement && template?.GetValueOrDefault(StartOrder.DependsOn) == wanted)
         {
             JsonObject record = new()
             {
@@ -81,14 +93,10 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
     }
 
     // Returns null if none is left.
-    private static string? DeleteReplacedJobs(Pod pod, World world, Plan plan)
+    private static string? DeleteReplacedJobs(string series, ObjectMeta workload, World world, Plan plan)
     {
-        if (pod.Metadata.Annotations?.GetValueOrDefault(StartOrder.ReplacesJob) is not { } series) return null;
-        var own = pod.Metadata.ControllerRef is { Kind: "Job" } owner
-            ? world.Get<Job>(pod.Metadata.Namespace, owner.Name) : null;
-        var since = (own?.Metadata ?? pod.Metadata).CreationTimestamp;
-        var replaced = world.All<Job>(pod.Metadata.Namespace).Where(job =>
-            job.Metadata.CreationTimestamp < since && job.Metadata.ControllerRef is null && IsInSeries(job)).ToList();
+        var replaced = world.All<Job>(workload.Namespace).Where(job => job.Metadata.ControllerRef is null
+            && job.Metadata.CreationTimestamp < workload.CreationTimestamp && IsInSeries(job)).ToList();
         foreach (var job in replaced.Where(job => !job.Metadata.IsBeingDeleted))
         {
             plan.Delete(job, DeletePropagation.Foreground);
@@ -115,17 +123,16 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
                 : job.IsFailed && state != "Started" ? "failed; fix it, or delete it and apply it again"
                 : state == "Complete" ? "has not completed"
                 : job.IsFailed ? null : OfPods(true, 1, job.Status.Ready ?? 0, world.OwnedBy<Pod>(job)),
-            "job" when isReplacement => null,
             "deployment" when world.Get<Deployment>(place, name) is { Status: var status } deployment => OfPods(
                 status.ObservedGeneration >= deployment.Metadata.Generation
-                    && status.UpdatedReplicas == status.Replicas,
+                    && (isReplacement || status.UpdatedReplicas == status.Replicas),
                 deployment.Replicas, status.ReadyReplicas,
                 world.OwnedBy<ReplicaSet>(deployment).Where(set => set.Replicas > 0).SelectMany(world.OwnedBy<Pod>)),
             "daemonset" when world.Get<DaemonSet>(place, name) is { Status: var status } daemons => OfPods(
                 status.ObservedGeneration >= daemons.Metadata.Generation
                     && (isReplacement || status.UpdatedNumberScheduled == status.DesiredNumberScheduled),
                 status.DesiredNumberScheduled, status.NumberReady, world.OwnedBy<Pod>(daemons)),
-            _ => "does not exist; apply it",
+            _ => isReplacement ? null : "does not exist; apply it",
         };
         return problem is null ? null : $"{kind}/{name}, which {problem}";
 

@@ -25,6 +25,13 @@ public sealed class PlacementPlannerTests
         Assert.StartsWith("0/2 nodes are available: 2 Insufficient cpu.", plan[2].Reason, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(StartOrder.Gate, "a on n")]
+    [InlineData("example.com/other", "a waits")]
+    public void A_pod_is_placed_despite_its_start_order(string gate, string expected) => Assert.Equal(expected, Text(
+        Plan([Given.Node("n", cpu: 4)],
+            Given.Pod("a", Given.Requesting("1", $"'schedulingGates':[{{'name':'{gate}'}}]")))[0]));
+
     [Fact]
     public void A_high_priority_pod_lists_its_preemption_victims()
     {

@@ -37,16 +37,41 @@ public sealed class StartOrderTests
         expected, OutcomeOf(PodWith($"{StartOrder.DependsOn}: job/setup=Complete"),
             Parse<Job>("setup", "", $"status: {{conditions: [{{type: {condition}, status: 'True'}}]}}")));
 
-    [Fact]
-    public void A_deleted_Job_blocks_a_new_version_but_not_the_replacement_of_a_pod()
+    [Theory]
+    [InlineData("job/setup=Complete")]
+    [InlineData("deployment/db=Ready")]
+    public void A_deleted_or_half_updated_dependency_blocks_a_new_version_but_not_a_replacement(string dependency)
     {
-        var (pod, set) = (PodWith($"{StartOrder.DependsOn}: job/setup=Complete"), Parse<ReplicaSet>("api", "", ""));
-        pod = pod with { Metadata = pod.Metadata with { OwnerReferences = [OwnerReference.To(set)] } };
+        var annotation = $"{StartOrder.DependsOn}: {dependency}";
+        var set = Parse<ReplicaSet>("api", "", $"spec: {{template: {{metadata: {{annotations: {{{annotation}}}}}}}}}");
+        var pod = OwnedBy(set, PodWith(annotation));
         Assert.Contains("does not exist", OutcomeOf(pod, set));
         var done = Parse<Job>("setup", "", "status: {conditions: [{type: Complete, status: 'True'}]}");
-        var record = (PlanStep.Patch)new StartOrderReconciler().Reconcile(pod, World.Of(set, done)).Steps[0];
+        var record = (PlanStep.Patch)new StartOrderReconciler().Reconcile(pod, World.Of(set, done, Db(1))).Steps[0];
         var annotations = Fields.Show(record.Body.At("metadata", "annotations"));
-        Assert.Equal(Starts, OutcomeOf(pod, Parse<ReplicaSet>("api", $"annotations: {annotations}", "")));
+        var recorded = Parse<ReplicaSet>("api", $"annotations: {annotations}", "");
+        Assert.Equal(Starts, OutcomeOf(pod, recorded));
+        Assert.Equal(Starts, OutcomeOf(pod, recorded, Db(2)));
+
+        // With two replicas, its rollout is stuck while the old one serves.
+        static Deployment Db(int replicas) => Parse<Deployment>("db", "generation: 1", "spec: {replicas: 1}\n"
+            + $"status: {{observedGeneration: 1, replicas: {replicas}, updatedReplicas: 1, readyReplicas: 1}}");
+    }
+
+    [Fact]
+    public void A_pod_alone_cannot_have_a_Job_deleted_or_a_ReplicaSet_changed()
+    {
+        var job = Parse<Job>("m", "creationTimestamp: '2000-01-01T00:00:00Z'", """
+            spec: {template: {metadata: {labels: {app.kubernetes.io/name: m}}}}
+            status: {conditions: [{type: Complete, status: 'True'}]}
+            """);
+        var set = Parse<ReplicaSet>("api", "creationTimestamp: '2001-01-01T00:00:00Z'", "");
+        var bare = PodWith($"{StartOrder.ReplacesJob}: m, {StartOrder.DependsOn}: job/m=Complete");
+        foreach (var pod in (Pod[])[bare, OwnedBy(set, bare)])
+        {
+            Assert.Single(new StartOrderReconciler().Reconcile(pod, World.Of(job, set)).Steps);
+            Assert.Equal(Starts, OutcomeOf(pod, job, set));
+        }
     }
 
     [Fact]
@@ -54,8 +79,8 @@ public sealed class StartOrderTests
     {
         const string Series = $"annotations: {{{StartOrder.ReplacesJob}: m}}";
         var own = JobOf("m-own", 2, Series);
-        var pod = PodWith($"{StartOrder.ReplacesJob}: m");
-        pod = pod with { Metadata = pod.Metadata with { OwnerReferences = [OwnerReference.To(own)] } };
+        var pod = OwnedBy(own, PodWith($"{StartOrder.ReplacesJob}: m"));
+        Assert.Equal("It waits for its Job m-own.", OutcomeOf(pod));
         IResource[] kept = [own, JobOf("m-newer", 3, Series), JobOf("other", 1, "labels: {app.kubernetes.io/name: m}")];
         var plan = new StartOrderReconciler().Reconcile(pod,
             World.Of([.. kept, JobOf("m-older", 1, Series), JobOf("m", 1, "labels: {app.kubernetes.io/name: m}")]));
@@ -75,6 +100,9 @@ public sealed class StartOrderTests
         metadata: {name: p, namespace: default, annotations: { {{annotation}} } }
         spec: {containers: [{name: c, image: i}]}
         """)).As<Pod>();
+
+    private static Pod OwnedBy<T>(T owner, Pod pod) where T : class, IResource<T> =>
+        pod with { Metadata = pod.Metadata with { OwnerReferences = [OwnerReference.To(owner)] } };
 
     private static T Parse<T>(string name, string metadata, string rest) where T : class, IResource<T> =>
         RuntimeNode.Parse($"metadata: {{name: {name}, namespace: default, uid: {name}, {metadata}}}\n{rest}")
