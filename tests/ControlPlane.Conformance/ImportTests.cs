@@ -22,13 +22,13 @@ public sealed class ImportTests
             user: "1000"
             command: ['echo api $$VERSION | busybox tee -a /state/seed >>/shared/log;
               >/dev/shm/up; busybox sleep 999']
-            volumes: [shared_data:/shared, /state, "blank:/blank:nocopy"]
+            volumes: [shared_data:/shared, /state, "blank:/blank:nocopy", "chowned:/chowned", "open:/open"]
             healthcheck: &up {test: [CMD, busybox, ls, /dev/shm/up], interval: 1s}
             depends_on: {migrate: {condition: service_completed_successfully}}
           migrate:
             <<: *app
-            command: ['busybox sleep 1; echo migrate $$VERSION >>/shared/log']
-            volumes: [shared_data:/shared]
+            command: ['busybox sleep 1; busybox chown 1000 /a; echo migrate $$VERSION >>/shared/log']
+            volumes: [shared_data:/shared, "chowned:/a"]
             depends_on: {db: {condition: service_healthy}}
           db:
             <<: *app
@@ -36,7 +36,7 @@ public sealed class ImportTests
             command: ['busybox sleep 3; echo db $$VERSION >>/shared/log; >/dev/shm/up; busybox sleep 999']
             volumes: [shared_data:/shared]
             healthcheck: *up
-        volumes: {shared_data: , blank: }
+        volumes: {shared_data: , blank: , chowned: , open: }
         """;
 
     private static readonly TimeSpan Timeout = JsonCluster.Timeout;
@@ -48,7 +48,8 @@ public sealed class ImportTests
         using var scratch = new Scratch();
         await File.WriteAllTextAsync(scratch["compose.yaml"], Compose);
         var files = TestImage.Layer(TestImage.DirectoryEntry("shared"), OwnedByUser("shared/log"),
-            TestImage.DirectoryEntry("state"), OwnedByUser("state/seed"), TestImage.Text("blank/hidden", "x"));
+            TestImage.DirectoryEntry("state"), OwnedByUser("state/seed"), TestImage.Text("blank/hidden", "x"),
+            TestImage.DirectoryEntry("open"), new PaxTarEntry(TarEntryType.Directory, "chowned") { Uid = 999 });
         TestImage.Of([], [TestImage.Binaries("busybox"), files]).Save(scratch["app.tar"], "app:latest");
         var environment = new Dictionary<string, string> { ["CONTROLPLANE_RUNTIME"] = "images" };
         await using var dev = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.DirectoryPath, environment,
@@ -70,6 +71,7 @@ public sealed class ImportTests
         }
 
         Assert.Empty(await ExecAsync("ls", "/blank"));
+        await ExecAsync("touch", "/chowned/mine", "/open/mine");
         Assert.Matches(@"\Ajob.batch/migrate-\w+\n\z", await kubectl.OkAsync("get", "jobs", "-o", "name"));
 
         async Task<string> RunAsync(params string[] arguments)

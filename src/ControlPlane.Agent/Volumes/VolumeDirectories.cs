@@ -15,8 +15,15 @@ internal sealed class VolumeDirectories(string data)
     /// <summary>Returns the names of all directories, which are the handles of their volumes.</summary>
     public IEnumerable<string> Names() => !Directory.Exists(Root) ? []
         : new DirectoryInfo(Root).EnumerateDirectories().Select(one => one.Name)
-            // VolumeFiller stages its copies under names with a leading dot.
+            // The names from StagingOf have a leading dot.
             .Where(name => name is not ("lost+found" or ['.', ..]));
+
+    /// <summary>Returns where an image's files for a volume are kept while they are copied, and afterward.</summary>
+    public static (string Partial, string Complete) StagingOf(string volume)
+    {
+        var stem = Path.Combine(Path.GetDirectoryName(volume)!, $".{Path.GetFileName(volume)}");
+        return ($"{stem}.filling", $"{stem}.filled");
+    }
 
     public bool Exists(PersistentVolume volume) => Directory.Exists(PathOf(volume));
 
@@ -43,6 +50,8 @@ internal sealed class VolumeDirectories(string data)
     public void Remove(PersistentVolume volume)
     {
         var path = PathOf(volume);
+        RecursiveDelete.Delete(StagingOf(path).Partial);
+        RecursiveDelete.Delete(StagingOf(path).Complete);
 
         // A container with Bidirectional propagation may have left other file systems mounted here.
         MountTable.UnmountBelow(path);

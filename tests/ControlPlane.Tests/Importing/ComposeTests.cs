@@ -101,6 +101,21 @@ public sealed class ComposeTests : IDisposable
         Assert.Contains(_warnings, warning => warning.EndsWith("use: kubectl apply --server-side"));
     }
 
+    [Fact]
+    public void Two_projects_in_one_directory_do_not_share_a_volume()
+    {
+        string[] names = ["one", "two"];
+        foreach (var name in names)
+        {
+            File.WriteAllText(
+                _scratch[$"{name}.yaml"], $"name: {name}\nservices: {{{name}: {{image: i, volumes: ['data:/d']}}}}");
+        }
+
+        var importer = new Importer(_ => null);
+        importer.AddPaths([.. names.Select(name => _scratch[$"{name}.yaml"])]);
+        Assert.Contains("one_data and two_data would share the claim data", Assert.Single(importer.Errors));
+    }
+
     private static JsonObject PodOf(string name, List<JsonObject> manifests) => manifests
         .Single(one => (one.Text("kind"), one.Text("metadata", "name")) == ("Deployment", name))
         .Object("spec", "template")!;

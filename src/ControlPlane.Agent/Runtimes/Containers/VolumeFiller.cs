@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Runtimes.Containers;
@@ -25,7 +26,8 @@ internal static class VolumeFiller
     /// <summary>Fills the volumes that the agent itself has created. A subpath or a host path is left alone.</summary>
     /// <exception cref="IOException">The copy failed. The next call repeats or completes it.</exception>
     public static void Fill(
-        Pod pod, Container container, IReadOnlyList<BindMount> mounts, LayeredRoot root, PodDirectory directory)
+        Pod pod, Container container, ContainerUser user, IReadOnlyList<BindMount> mounts, LayeredRoot root,
+        PodDirectory directory)
     {
         foreach (var wanted in WantedBy(pod, container))
         {
@@ -35,7 +37,7 @@ internal static class VolumeFiller
             if (Path.GetDirectoryName(volume) == Path.GetFullPath(directory.Volumes)
                 || Path.GetDirectoryName(volume) == Path.GetFullPath(Path.Combine(directory.Data, "volumes")))
             {
-                Fill(volume, root, target, keepsOwner: pod.Spec.SecurityContext?.FsGroup is not null);
+                Fill(volume, root, target, user.User, keepsOwner: pod.Spec.SecurityContext?.FsGroup is not null);
             }
         }
     }
@@ -44,10 +46,9 @@ internal static class VolumeFiller
     /// Copies beside the volume, where no running container can plant a symlink and a crash leaves nothing visible, and
     /// then moves the entries in.
     /// </summary>
-    internal static void Fill(string volume, LayeredRoot root, string path, bool keepsOwner)
+    internal static void Fill(string volume, LayeredRoot root, string path, uint user, bool keepsOwner)
     {
-        var stem = Path.Combine(Path.GetDirectoryName(volume)!, $".{Path.GetFileName(volume)}");
-        var (partial, complete) = ($"{stem}.filling", $"{stem}.filled");
+        var (partial, complete) = VolumeDirectories.StagingOf(volume);
         lock (Locks[(uint)StringComparer.Ordinal.GetHashCode(volume) % Locks.Length])
         {
             if (!Directory.Exists(complete))
@@ -64,7 +65,9 @@ internal static class VolumeFiller
                 Check(FileSyscalls.Rename(-1, FileSyscalls.NameOf(entry), -1, FileSyscalls.NameOf(target)), target);
             }
 
-            if (!keepsOwner) CopyOwnerAndMode(complete, volume);
+            // Compose fills all volumes before it starts any service, so a chown or chmod by an earlier service holds.
+            var wouldLockOut = user != 0 && OwnerOf(complete).User == 0;
+            if (!keepsOwner && !wouldLockOut && OwnerOf(volume) is (0, 0, _)) CopyOwnerAndMode(complete, volume);
             RecursiveDelete.Delete(complete);
         }
     }
@@ -73,26 +76,40 @@ internal static class VolumeFiller
     private static bool Copy(LayeredRoot root, string path, string destination)
     {
         RecursiveDelete.Delete(destination);
-        foreach (var (relativePath, source, type) in root.Walk(path))
+        try
         {
-            var target = Path.Join(destination, relativePath);
-            if (type == FileStatus.DirectoryType) Directory.CreateDirectory(target);
-            else if (type == FileStatus.SymlinkType) File.CreateSymbolicLink(target, new FileInfo(source).LinkTarget!);
-            else File.Copy(source, target);
-            CopyOwnerAndMode(source, target);
+            foreach (var (relativePath, source, type) in root.Walk(path))
+            {
+                var target = Path.Join(destination, relativePath);
+                if (type == FileStatus.DirectoryType) Directory.CreateDirectory(target);
+                else if (type != FileStatus.SymlinkType) File.Copy(source, target);
+                else File.CreateSymbolicLink(target, new FileInfo(source).LinkTarget!);
+                CopyOwnerAndMode(source, target);
+            }
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            // The usual cause is a full disk, which a copy that no pod is charged for must not keep full.
+            RecursiveDelete.Delete(destination);
+            throw;
         }
 
         return Directory.Exists(destination);
     }
 
+    private static (long User, long Group, int Mode) OwnerOf(string path)
+    {
+        var file = FileSyscalls.Open(path, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
+        Check(file, path);
+        var status = FileSyscalls.OwnerOf(file);
+        _ = Native.Close(file);
+        return status ?? throw new IOException($"fill a volume: cannot read the owner of {path}");
+    }
+
     private static void CopyOwnerAndMode(string source, string target)
     {
         const int TypeMask = 0xf000;
-        var file = FileSyscalls.Open(source, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
-        Check(file, source);
-        var status = FileSyscalls.OwnerOf(file);
-        _ = Native.Close(file);
-        var (user, group, mode) = status ?? throw new IOException($"fill a volume: cannot read the owner of {source}");
+        var (user, group, mode) = OwnerOf(source);
         // A rootless agent unpacks all files as one user. Its containers may run as another, so the volume stays open.
         if (LayerPrivileges.IsRootless && (mode & TypeMask) == FileStatus.DirectoryType) mode |= 0b111_111_111;
         var name = FileSyscalls.NameOf(target);

@@ -105,7 +105,7 @@ internal sealed class NativeContainers(
             throw new IOException($"image {image.Name} was just removed; pulling it again");
         }
 
-        VolumeFiller.Fill(pod, container, mounts, root, directory);
+        VolumeFiller.Fill(pod, container, user, mounts, root, directory);
         var shared = new PodNamespaces(directory.NamespacesPath);
         shared.Ensure(pod, network);
         if (target is null && pod.Spec.ShareProcessNamespace == true) target = shared.EnsurePause(network);

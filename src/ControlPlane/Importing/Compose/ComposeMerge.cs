@@ -45,6 +45,13 @@ internal static class ComposeMerge
     /// <summary>Returns whether a file that is named after a Compose file overrides it, as with <c>-f</c>.</summary>
     public static bool Overrides(JsonObject upper, string upperFile, JsonObject lower, string lowerFile)
     {
+        // Two projects, whose volumes of one name would silently become one if they were merged.
+        if (upper.TextOrNull("name") is { } name && (lower.TextOrNull("name") ?? name) != name
+            && upper.Object("services") is { Count: > 0 } own && !own.Any(one => ServicesOf(lower).Has(one.Key)))
+        {
+            return false;
+        }
+
         if (DirectoryOf(upperFile) == DirectoryOf(lowerFile))
         {
             return ComposeImport.Matches(upper) || upper.All(member => member.Key.StartsWith("x-")

@@ -47,9 +47,20 @@ public sealed class VolumeFillerTests : IDisposable
         Assert.Equal(["moved", "rest"], Fill("/srv"));
     }
 
+    [Fact]
+    public void A_failed_copy_leaves_nothing_behind()
+    {
+        // The deepest path fits below the layer, but not below the longer name of the volume.
+        var deep = _scratch["high/srv"];
+        while (deep.Length < 3950) deep = Directory.CreateDirectory(Path.Join(deep, new string('d', 50))).FullName;
+        var volume = Directory.CreateDirectory(_scratch[$"other/{new string('v', 200)}"]).FullName;
+        Assert.ThrowsAny<IOException>(() => VolumeFiller.Fill(volume, new([_scratch["high"]]), "/srv", 0, false));
+        Assert.Equal([volume], Directory.GetFileSystemEntries(_scratch["other"]));
+    }
+
     private List<string?> Fill(string path)
     {
-        VolumeFiller.Fill(_scratch["volumes/v"], new([_scratch["high"], _scratch["low"]]), path, keepsOwner: false);
+        VolumeFiller.Fill(_scratch["volumes/v"], new([_scratch["high"], _scratch["low"]]), path, 0, keepsOwner: false);
         Assert.Single(Directory.GetFileSystemEntries(_scratch["volumes"]));
         return [.. Directory.GetFileSystemEntries(_scratch["volumes/v"]).Select(Path.GetFileName).Order()];
     }
