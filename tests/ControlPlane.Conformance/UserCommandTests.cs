@@ -17,6 +17,21 @@ public sealed class UserCommandTests(DevServer server) : IClassFixture<DevServer
         Assert.DoesNotContain(":ann:", await RunAsync(server.KubeConfig, "get", "clusterrolebindings"));
     }
 
+    [SlowFact(budgetSeconds: 90)]
+    public async Task A_binding_by_another_team_does_not_become_the_default_namespace()
+    {
+        await File.WriteAllTextAsync(server.Scratch["binding.yaml"], """
+            apiVersion: rbac.authorization.k8s.io/v1
+            kind: RoleBinding
+            metadata: {name: guests, namespace: kube-node-lease}
+            roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
+            subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: bob}]
+            """);
+        await RunAsync(server.KubeConfig, "apply", "-f", "binding.yaml");
+        await RunAsync(server.KubeConfig, "user", "add", "bob", "--role", "view", "-n", "kube-public");
+        Assert.Contains("kube-public", await File.ReadAllTextAsync(server.Scratch["bob.kubeconfig"]));
+    }
+
     private Task<string> RunAsync(string kubeconfig, params string[] arguments) =>
         ToolBrowser.RunAsync(server.Scratch, kubeconfig, null, arguments);
 }

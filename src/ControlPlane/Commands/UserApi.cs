@@ -79,12 +79,15 @@ internal sealed class UserApi(ApiConnection connection)
     /// Returns the default namespace for a kubeconfig that is written after a role was granted. A grant of <c>view</c>
     /// or a cluster-wide one does not move it away from a namespace in which the user has another role.
     /// </summary>
+    /// <param name="earlier">
+    /// That of the kubeconfig that is replaced. Bindings alone must not choose it, because any team can bind any user.
+    /// </param>
     public async Task<string?> DefaultNamespaceAsync(
-        string user, string role, string? @namespace, CancellationToken cancellationToken) =>
-        role != "view" && @namespace is not null ? @namespace : (await BindingsAsync(cancellationToken))
-            .Where(binding => Names(binding, user) && binding.Text("roleRef", "name") != "view")
-            .OrderByDescending(binding => binding.Text("metadata", "creationTimestamp"), StringComparer.Ordinal)
-            .Select(NamespaceOf).FirstOrDefault(place => place is not null) ?? @namespace;
+        string user, string role, string? @namespace, string? earlier, CancellationToken cancellationToken) =>
+        earlier is not null && (role == "view" || @namespace is null)
+        && (await BindingsAsync(cancellationToken)).Exists(binding =>
+            NamespaceOf(binding) == earlier && Names(binding, user) && binding.Text("roleRef", "name") != "view")
+            ? earlier : @namespace;
 
     /// <summary>Returns each user's name, creation time and roles.</summary>
     public async Task<List<string[]>> ListAsync(CancellationToken cancellationToken)

@@ -73,7 +73,8 @@ internal static class UserCommand
             // Queues explain why a pod is pending, but a binding in a namespace cannot grant a cluster-scoped kind.
             var getsQueues = @namespace is not null && roleName is "view" or "edit" or "admin";
             if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
-            var home = await users.DefaultNamespaceAsync(user, roleName, @namespace, cancellationToken);
+            var home = await users.DefaultNamespaceAsync(
+                user, roleName, @namespace, DefaultNamespaceOf(path), cancellationToken);
             var servers = cluster.Connection.Config.Servers;
             Write(path, KubeConfigWriter.ToYaml(
                 "controlplane", user, servers, authority, token: token, @namespace: home));
@@ -91,6 +92,18 @@ internal static class UserCommand
             return ExitCode.Success;
         });
         return command;
+    }
+
+    private static string? DefaultNamespaceOf(string kubeconfig)
+    {
+        try
+        {
+            return File.Exists(kubeconfig) ? KubeConfig.Load(kubeconfig).Resolve().Namespace : null;
+        }
+        catch (KubeConfigException)
+        {
+            return null;
+        }
     }
 
     private static CommandWithExamples CreateList(Terminal terminal)

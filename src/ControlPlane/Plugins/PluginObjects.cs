@@ -12,8 +12,10 @@ namespace ControlPlane.Plugins;
 /// <summary>Handles the objects of a plug-in's kinds, which outlive it.</summary>
 internal static class PluginObjects
 {
+    private const string ViewLabel = "rbac.authorization.k8s.io/aggregate-to-view";
+
     /// <summary>Adds the kinds that a plug-in defines to the role <c>view</c>, which dashboard tokens have.</summary>
-    /// <returns>The name of the ClusterRole that does so, or null if it defines none.</returns>
+    /// <returns>The name of the ClusterRole that does so, or null if none does.</returns>
     public static async Task<string?> AllowViewingAsync(
         IResourceClient client, string plugin, PluginDeclaration declaration, CancellationToken cancellationToken)
     {
@@ -21,7 +23,11 @@ internal static class PluginObjects
             .Select(parts => new PluginRule(parts[^1], parts[0], ["get", "list", "watch"], []).ToDocument())];
         if (rules.Length == 0) return null;
         var key = new ResourceKey(ClusterRole.Resource, null, $"controlplane:plugin:{plugin}:view");
-        var labels = new JsonObject { ["rbac.authorization.k8s.io/aggregate-to-view"] = "true" };
+        var existing = await client.ListAsync(
+            key.Resource, new(FieldSelector: $"metadata.name={key.Name}"), cancellationToken);
+        // An administrator has withdrawn the access, and a new version of the plug-in must not restore it.
+        if (existing.Items.Any(one => one.ToDocument().Text("metadata", "labels", ViewLabel) != "true")) return null;
+        var labels = new JsonObject { [ViewLabel] = "true" };
         var role = new JsonObject
         {
             ["apiVersion"] = key.Resource.Kind.ApiVersion,
