@@ -8,5 +8,14 @@ internal sealed record CelError(string Text)
 
     public static CelError NoOverload { get; } = new("no such overload");
 
-    public static CelError NoKey(object? key) => new($"no such key: {key}");
+    public static CelError NoKey(object? key) => new($"no such key: {Show(key)}");
+
+    public static CelError DuplicateKey(object key) => new($"insert failed: key {Show(key)} already exists");
+
+    private static string Show(object? key) => key switch
+    {
+        bool flag => flag ? "true" : "false",
+        string or long or ulong or double => $"{key}",
+        _ => $"a value of type {CelType.Of(Values.KindOf(key))}",
+    };
 }

@@ -129,7 +129,7 @@ internal sealed class Compiler
     {
         if (CompileAll(list.Items) is not { } items) return null;
         var types = items.Select((item, index) => list.Optional.Contains(index) ? Inner(item.Type) : item.Type);
-        if (!IsHomogeneous(list, types)) return null;
+        if (!IsHomogeneous(list, types.Where((type, index) => IsTyped(type, list.Optional, index)))) return null;
         return new(Evaluators.List([.. items.Select(item => item.Code)], list.Optional),
             CelType.List(CommonType(types)));
     }
@@ -140,10 +140,15 @@ internal sealed class Compiler
         var keys = parts.Where((_, index) => index % 2 == 0).Select(part => part.Type);
         var values = parts.Where((_, index) => index % 2 == 1)
             .Select((part, index) => map.Optional.Contains(index) ? Inner(part.Type) : part.Type);
-        if (!IsHomogeneous(map, keys) || !IsHomogeneous(map, values)) return null;
+        var typed = values.Where((type, index) => IsTyped(type, map.Optional, index));
+        if (!IsHomogeneous(map, keys) || !IsHomogeneous(map, typed)) return null;
         return new(Evaluators.Map([.. parts.Select(part => part.Code)], map.Optional),
             CelType.Map(CommonType(keys), CommonType(values)));
     }
+
+    // optional.none() fits any type.
+    private static bool IsTyped(CelType type, ImmutableHashSet<int> optional, int index) =>
+        type.Kind != CelKind.Dyn || !optional.Contains(index);
 
     private bool IsHomogeneous(Syntax literal, IEnumerable<CelType> types)
     {

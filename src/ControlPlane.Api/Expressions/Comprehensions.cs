@@ -92,7 +92,7 @@ internal sealed class Comprehensions(Evaluator range, int slot, bool hasTwoVaria
                 foreach (var key in map.Keys)
                 {
                     if (!map.TryGet(key, out var value) || members.TryAdd(key, value)) continue;
-                    return new CelError($"insert failed: key {key} already exists");
+                    return CelError.DuplicateKey(key);
                 }
             }
 

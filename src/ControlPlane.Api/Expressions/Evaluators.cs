@@ -25,15 +25,18 @@ internal static class Evaluators
         }
 
         if (value is CelError) return value;
-        if (value is not MapValue members) return CelError.NoOverload;
+        if (value is not MapValue members)
+        {
+            return (isOptional || isInOptional) && value is not ListValue ? Optional.None : CelError.NoOverload;
+        }
+
         var isThere = members.TryGet(name, out var member);
         if (member is CelError) return member;
         if (!isOptional && !isInOptional) return isThere ? member : CelError.NoKey(name);
-        // As with has(), a null field counts as absent.
-        return isThere && member is not null ? Optional.Of(member) : Optional.None;
+        return isThere && !members.IsAbsent(member) ? Optional.Of(member) : Optional.None;
     };
 
-    /// <summary>Tests whether a field is present and not null.</summary>
+    /// <summary>Tests whether a field is present.</summary>
     public static Evaluator HasField(Evaluator owner, string name) => run =>
     {
         if (!run.Budget.Spend(1)) return CelError.CostLimitExceeded;
@@ -42,8 +45,9 @@ internal static class Evaluators
         return value switch
         {
             CelError => value,
-            MapValue members => members.TryGet(name, out var member) && member is not null,
-            _ => CelError.NoOverload,
+            MapValue members => members.TryGet(name, out var member) && !members.IsAbsent(member),
+            ListValue => CelError.NoOverload,
+            _ => false,
         };
     };
 
@@ -134,7 +138,7 @@ internal static class Evaluators
                 value = maybe.Value;
             }
 
-            if (!members.TryAdd(key, value)) return new CelError($"insert failed: key {key} already exists");
+            members[key] = value;
         }
 
         return MapValue.Of(members);

@@ -36,7 +36,7 @@ internal sealed class Lexer(string text)
             return new(TokenKind.Operator, sign, null, start);
         }
 
-        return ErrorToken($"token recognition error at: '{Current}'", start);
+        return ErrorToken($"Syntax error: token recognition error at: '{Current}'", start);
     }
 
     private char At(int offset) => _position + offset < text.Length ? text[_position + offset] : '\0';

@@ -9,6 +9,8 @@ internal abstract class ListValue(CelType type)
 {
     private static readonly CelType Plain = CelType.List(CelType.Dyn);
 
+    private ILookup<int, int>? _indexesByHash;
+
     public CelType Type { get; } = type;
 
     public abstract int Count { get; }
@@ -34,13 +36,25 @@ internal abstract class ListValue(CelType type)
     public int Find(object? item, int guess, Budget budget)
     {
         if (guess < Count && IsSame(this[guess], item, budget)) return guess;
-        for (var i = 0; i < Count && !budget.IsExhausted; i++)
+        _indexesByHash ??= Enumerable.Range(0, Count).ToLookup(index => HashOf(this[index], budget));
+        foreach (var index in _indexesByHash[HashOf(item, budget)])
         {
-            if (IsSame(this[i], item, budget)) return i;
+            if (budget.IsExhausted) break;
+            if (IsSame(this[index], item, budget)) return index;
         }
 
         return -1;
     }
+
+    // Equal for elements with the same identity. Values other than strings and numbers all collide.
+    private int HashOf(object? item, Budget budget) => !budget.Spend(1 + Values.SizeOf(item)) ? 0 : item switch
+    {
+        string text => text.GetHashCode(),
+        long or ulong or double => Values.ToDouble(item).GetHashCode(),
+        MapValue map => Type.ListKeys.Aggregate(
+            0, (hash, key) => HashCode.Combine(hash, HashOf(map.TryGet(key, out var value) ? value : null, budget))),
+        _ => 0,
+    };
 
     private bool IsSame(object? one, object? other, Budget budget)
     {

@@ -12,6 +12,12 @@ internal abstract class MapValue
     /// <param name="value">Null for a member that is present with a JSON null.</param>
     public abstract bool TryGet(object? key, out object? value);
 
+    /// <summary>Like <see cref="TryGet"/>, but also finds the fields that the schema does not name.</summary>
+    public virtual bool TryGetForEquality(object key, out object? value) => TryGet(key, out value);
+
+    /// <summary>Returns whether a member's value counts as absent, as a null field of an object does.</summary>
+    public virtual bool IsAbsent(object? value) => false;
+
     public static MapValue Of(Dictionary<object, object?> members) => new Built(members);
 
     /// <summary>Wraps a JSON object. Members are converted on access.</summary>
@@ -55,5 +61,15 @@ internal abstract class MapValue
             value = JsonValues.Read(node, member);
             return true;
         }
+
+        public override bool TryGetForEquality(object key, out object? value)
+        {
+            if (TryGet(key, out value)) return true;
+            if (key is not string name || !members.TryGetPropertyValue(name, out var node)) return false;
+            value = JsonValues.Read(node, CelType.Dyn);
+            return true;
+        }
+
+        public override bool IsAbsent(object? value) => value is null && type.Kind == CelKind.Object;
     }
 }

@@ -27,7 +27,8 @@ internal static class StringFunctions
         Function.Of<string, string>("(string).indexOf(string) -> int", (text, part) => IndexOf(text, part, 0)),
         Function.Of<string, string, long>("(string).indexOf(string, int) -> int", IndexOf),
         Function.Of<string, string>("(string).lastIndexOf(string) -> int",
-            (text, part) => LastIndexOf(text, part, Length(text))),
+            (text, part) => part.Length == 0 ? Length(text)
+                : LastIndexOf(text, part, Math.Max(0, Length(text) - 1))),
         Function.Of<string, string, long>("(string).lastIndexOf(string, int) -> int", LastIndexOf),
         Function.Of<string>("(string).lowerAscii() -> string", text => Map(text, char.IsAsciiLetterUpper, 32)),
         Function.Of<string>("(string).upperAscii() -> string", text => Map(text, char.IsAsciiLetterLower, -32)),
@@ -100,16 +101,18 @@ internal static class StringFunctions
 
     private static object IndexOf(string text, string part, long start)
     {
+        if (start < 0) return new CelError($"index out of range: {start}");
         var from = OffsetOf(text, start);
-        if (from < 0) return new CelError($"index out of range: {start}");
+        if (from < 0) return part.Length == 0 ? start : -1L;
         var found = text.IndexOf(part, from, StringComparison.Ordinal);
         return found < 0 ? -1L : Length(text[..found]);
     }
 
     private static object LastIndexOf(string text, string part, long start)
     {
+        if (start < 0) return new CelError($"index out of range: {start}");
+        if (start >= Length(text)) return part.Length == 0 ? start : -1L;
         var from = OffsetOf(text, start);
-        if (from < 0) return new CelError($"index out of range: {start}");
         var found = text.AsSpan(0, Math.Min(text.Length, from + part.Length)).LastIndexOf(part);
         return found < 0 ? -1L : Length(text[..found]);
     }

@@ -21,7 +21,7 @@ internal static class TimeFunctions
         Function.Of<TimeSpan>("(duration).getMinutes() -> int", span => span.Ticks / TimeSpan.TicksPerMinute),
         Function.Of<TimeSpan>("(duration).getSeconds() -> int", span => span.Ticks / TimeSpan.TicksPerSecond),
         Function.Of<TimeSpan>("(duration).getMilliseconds() -> int",
-            span => span.Ticks / TimeSpan.TicksPerMillisecond % 1000),
+            span => span.Ticks / TimeSpan.TicksPerMillisecond),
     ];
 
     private static IEnumerable<Function> Part(string name, Func<DateTimeOffset, int> part) =>

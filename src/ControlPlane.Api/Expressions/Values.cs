@@ -117,10 +117,8 @@ internal static class Values
         if (one.Count != other.Count) return false;
         foreach (var key in one.Keys)
         {
-            // A member that is not in the schema is absent from both.
-            var isThere = one.TryGet(key, out var mine);
-            if (other.TryGet(key, out var theirs) != isThere) return false;
-            if (isThere && !AreEqual(mine, theirs, budget)) return false;
+            one.TryGetForEquality(key, out var mine);
+            if (!other.TryGetForEquality(key, out var theirs) || !AreEqual(mine, theirs, budget)) return false;
         }
 
         return true;
