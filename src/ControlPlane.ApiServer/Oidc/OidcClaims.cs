@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -37,13 +38,24 @@ internal static class OidcClaims
             var prefix => prefix + name,
         };
         if (!IsAllowed(name)) throw Rejection($"user name must be printable and must not start with {Reserved}");
-        var groups = options.GroupsClaim is not { } groupsClaim ? []
-            : claims.TextOrNull(groupsClaim) is { } only ? [only] : claims.Texts(groupsClaim);
-        return new(
-            name, [.. groups.Select(group => options.GroupsPrefix + group).Where(IsAllowed), Caller.Authenticated]);
+        var groups = GroupsOf(claims, options.GroupsClaim).Select(group => options.GroupsPrefix + group);
+        var caller = new Caller(name, [.. groups.Where(IsAllowed), Caller.Authenticated]);
+        return claims.Text("jti") is { Length: > 0 } id
+            ? caller with { Extra = caller.Extra.Add("authentication.kubernetes.io/credential-id", [$"JTI={id}"]) }
+            : caller;
     }
 
     public static ApiException Rejection(string problem) => ApiErrors.Unauthorized($"the ID token's {problem}");
+
+    private static List<string> GroupsOf(JsonNode? claims, string? claim) =>
+        (claim is null ? null : claims.At(claim)) switch
+        {
+            null => [],
+            JsonArray groups when groups.All(group => group?.GetValueKind() == JsonValueKind.String) =>
+                [.. groups.Select(group => group.Text())],
+            var only when only.GetValueKind() == JsonValueKind.String => [only.Text()],
+            _ => throw Rejection($"claim \"{claim}\" must be a string or a list of strings; check --oidc-groups-claim"),
+        };
 
     private static bool IsAllowed(string name) =>
         !name.StartsWith(Reserved, StringComparison.Ordinal) && !name.Any(char.IsControl);

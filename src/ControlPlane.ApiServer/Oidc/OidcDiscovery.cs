@@ -28,10 +28,12 @@ internal sealed class OidcDiscovery(string issuer, HttpClient http, TimeProvider
     private long _fetchedAt;
 
     /// <param name="keyId">A key that the caller needs, or "". If it is unknown, the keys are fetched again.</param>
+    /// <param name="isSuspect">Whether the keys have failed a signature. They are then fetched again too.</param>
     /// <exception cref="ApiException">401 if the provider has never responded.</exception>
-    public async Task<ProviderMetadata> GetAsync(string keyId)
+    public async Task<ProviderMetadata> GetAsync(string keyId, bool isSuspect = false)
     {
-        var isKnown = _metadata is { } known && (keyId.Length == 0 || known.Keys.Any(key => key.KeyId == keyId));
+        var isKnown = !isSuspect && _metadata is { } known
+            && (keyId.Length == 0 || known.Keys.Any(key => key.KeyId == keyId));
         Task fetch;
         lock (_gate)
         {

@@ -19,28 +19,36 @@ namespace ControlPlane.ApiServer.Oidc;
 /// </summary>
 public sealed class OidcProvider : ITokenAuthenticator, IDisposable
 {
-    private const int TokenLengthMax = 32 << 10, ResponseBytesMax = 1 << 20;
+    private const int TokenLengthMax = 1 << 20, ResponseBytesMax = 1 << 20;
 
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(1);
 
     private readonly OidcOptions _options;
     private readonly TimeProvider _time;
     private readonly HttpClient _http;
+    private readonly HttpClient _redirectable;
     private readonly OidcDiscovery _discovery;
 
     public OidcProvider(OidcOptions options, TimeProvider time, ILogger logger)
     {
         (_options, _time) = (options, time);
         var policy = options.Authorities.Count > 0 ? Trust.Only(options.Authorities) : Trust.SystemRoots();
-        var handler = new SocketsHttpHandler
+        // The client secret follows no redirect. The documents and keys do, but never away from HTTPS.
+        (_http, _redirectable) = (NewClient(followsRedirects: false), NewClient(followsRedirects: true));
+        _discovery = new(options.Issuer, _redirectable, time, logger);
+
+        HttpClient NewClient(bool followsRedirects)
         {
-            SslOptions = new() { CertificateChainPolicy = policy },
-            UseProxy = !new Uri(options.Issuer).IsLoopback,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-        };
-        _http = new(handler) { Timeout = TimeSpan.FromSeconds(10), MaxResponseContentBufferSize = ResponseBytesMax };
-        _discovery = new(options.Issuer, _http, time, logger);
+            var handler = new SocketsHttpHandler
+            {
+                SslOptions = new() { CertificateChainPolicy = policy },
+                UseProxy = !new Uri(options.Issuer).IsLoopback,
+                UseCookies = false,
+                AllowAutoRedirect = followsRedirects,
+                MaxAutomaticRedirections = 10,
+            };
+            return new(handler) { Timeout = TimeSpan.FromSeconds(10), MaxResponseContentBufferSize = ResponseBytesMax };
+        }
     }
 
     /// <summary>Returns the provider's login page.</summary>
@@ -93,7 +101,11 @@ public sealed class OidcProvider : ITokenAuthenticator, IDisposable
             $"the provider issued no ID token: {tokens.Text("error")} {tokens.Text("error_description")}".TrimEnd());
     }
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _http.Dispose();
+        _redirectable.Dispose();
+    }
 
     ValueTask<VerifiedToken?> ITokenAuthenticator.VerifyAsync(string token) => VerifyAsync(token, nonce: null);
 
@@ -115,16 +127,15 @@ public sealed class OidcProvider : ITokenAuthenticator, IDisposable
             throw OidcClaims.Rejection("algorithm is not one of the server's --oidc-signing-algs");
         }
 
-        var result = await new JsonWebTokenHandler().ValidateTokenAsync(jwt, new TokenValidationParameters
+        var known = await _discovery.GetAsync(jwt.Kid);
+        var result = await ValidateAsync(jwt, known);
+        // A provider can replace a key and keep its ID.
+        if (result is { IsValid: false, Exception: not SecurityTokenInvalidAudienceException }
+            && await _discovery.GetAsync(jwt.Kid, isSuspect: true) is var current && !ReferenceEquals(current, known))
         {
-            IssuerSigningKeys = (await _discovery.GetAsync(jwt.Kid)).Keys,
-            ValidAlgorithms = _options.Algorithms,
-            ValidIssuer = _options.Issuer,
-            ValidAudience = _options.ClientId,
-            IgnoreTrailingSlashWhenValidatingAudience = false,
-            // Checked below, with the server's TimeProvider.
-            ValidateLifetime = false,
-        });
+            result = await ValidateAsync(jwt, current);
+        }
+
         if (!result.IsValid)
         {
             throw OidcClaims.Rejection(result.Exception is SecurityTokenInvalidAudienceException
@@ -140,6 +151,20 @@ public sealed class OidcProvider : ITokenAuthenticator, IDisposable
         var expires = new DateTimeOffset(jwt.ValidTo.Ticks, TimeSpan.Zero);
         return new(OidcClaims.CallerOf(claims, _options) with { Expires = expires }) { IsCacheable = false };
     }
+
+    private Task<TokenValidationResult> ValidateAsync(JsonWebToken jwt, ProviderMetadata provider) =>
+        new JsonWebTokenHandler().ValidateTokenAsync(jwt, new TokenValidationParameters
+        {
+            IssuerSigningKeys = provider.Keys,
+            ValidAlgorithms = _options.Algorithms,
+            ValidIssuer = _options.Issuer,
+            ValidAudience = _options.ClientId,
+            IgnoreTrailingSlashWhenValidatingAudience = false,
+            // The caller checks it with the server's TimeProvider.
+            ValidateLifetime = false,
+            // The cache of verifiers is keyed by the key's ID.
+            CryptoProviderFactory = new() { CacheSignatureProviders = false },
+        });
 
     /// <summary>Returns null unless the token is a JWT that names this issuer.</summary>
     private (JsonWebToken, JsonNode?)? Parse(string token)

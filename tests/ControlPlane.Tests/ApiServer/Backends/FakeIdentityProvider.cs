@@ -27,7 +27,7 @@ internal sealed class FakeIdentityProvider
         {
             KeyFetches++;
             return http.Response.WriteAsync($$"""
-                {"keys": [{"kty": "RSA", "use": "sig", "kid": "{{PublishedKey}}", "e": "AQAB",
+                {"keys": [{"kty": "RSA", "use": "sig", "kid": "{{KeyId ?? $"{PublishedKey}"}}", "e": "AQAB",
                   "n": "{{Base64Url.EncodeToString(Keys[PublishedKey].ExportParameters(false).Modulus)}}"}]}
                 """);
         };
@@ -46,6 +46,9 @@ internal sealed class FakeIdentityProvider
     public string Issuer { get; }
 
     public int PublishedKey { get; set; }
+
+    /// <summary>One ID for all keys, or null to identify each by its number.</summary>
+    public string? KeyId { get; init; }
 
     public int KeyFetches { get; private set; }
 
@@ -71,7 +74,8 @@ internal sealed class FakeIdentityProvider
             else claims[name] = value.DeepClone();
         }
 
-        var signed = Encode($$"""{"alg":"{{algorithm}}","kid":"{{key}}"}""") + "." + Encode(claims.ToJsonString());
+        var signed = Encode($$"""{"alg":"{{algorithm}}","kid":"{{KeyId ?? $"{key}"}}"}""") + "."
+            + Encode(claims.ToJsonString());
         return signed + "." + Base64Url.EncodeToString(
             Keys[key].SignData(Encoding.UTF8.GetBytes(signed), HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1));
     }
