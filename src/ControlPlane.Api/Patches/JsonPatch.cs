@@ -7,8 +7,8 @@ using ControlPlane.Api.Schemas;
 namespace ControlPlane.Api.Patches;
 
 /// <summary>
-/// A strict implementation of JSON Patch (RFC 6902). An unknown operation, missing member or unresolvable path rejects
-/// the whole patch.
+/// JSON Patch (RFC 6902), with the leniency of kube-apiserver's library, on which webhooks rely: an absent member or
+/// <c>value</c> reads as null, and a negative index counts from the end. Any error rejects the whole patch.
 /// </summary>
 internal sealed class JsonPatch
 {
@@ -57,14 +57,11 @@ internal sealed class JsonPatch
         switch (op)
         {
             case "add":
-                return members.TryGetPropertyValue("value", out var added)
-                    ? Add(path, added?.DeepClone())
-                    : "value is missing";
+                return Add(path, members["value"]?.DeepClone());
             case "remove":
                 return Remove(path, out _);
             case "replace":
-                return members.TryGetPropertyValue("value", out var replacement)
-                    ? Replace(path, replacement?.DeepClone()) : "value is missing";
+                return Replace(path, members["value"]?.DeepClone());
             case "test":
                 return members.TryGetPropertyValue("value", out var expected)
                     ? Test(path, expected)
@@ -102,7 +99,7 @@ internal sealed class JsonPatch
             case JsonArray items when last == "-":
                 items.Add(value);
                 return null;
-            case JsonArray items when JsonPointer.TryIndex(last, items.Count, out var index):
+            case JsonArray items when JsonPointer.TryIndex(last, items.Count + 1, out var index):
                 items.Insert(index, value);
                 return null;
             case JsonArray items:
@@ -128,7 +125,7 @@ internal sealed class JsonPatch
         }
         else
         {
-            JsonPointer.TryIndex(path.Tokens[^1], int.MaxValue, out var index);
+            JsonPointer.TryIndex(path.Tokens[^1], parent.AsArray().Count, out var index);
             ((JsonArray)parent).RemoveAt(index);
         }
 
@@ -137,14 +134,18 @@ internal sealed class JsonPatch
 
     private string? Replace(JsonPointer path, JsonNode? value)
     {
-        if (path.Tokens.IsEmpty) return Add(path, value);
+        if (path.Tokens.IsEmpty || (TryFindParent(path, out var parent) && parent is JsonObject))
+        {
+            return Add(path, value);
+        }
+
         if (Remove(path, out _) is { } problem) return problem;
         return Add(path, value);
     }
 
     private string? Test(JsonPointer path, JsonNode? expected)
     {
-        if (_root is null || !JsonPointer.TryFind(_root, path.Tokens, out var actual))
+        if (!TryRead(path, out var actual))
         {
             return "there is nothing at the path";
         }
@@ -174,11 +175,19 @@ internal sealed class JsonPatch
 
     private string? Copy(JsonPointer from, JsonPointer path)
     {
-        if (_root is null || !JsonPointer.TryFind(_root, from.Tokens, out var value)) return "there is nothing at from";
+        if (!TryRead(from, out var value)) return "there is nothing at from";
         _copiedSize += value?.ToJsonString().Length ?? 0;
         return _copiedSize > CopiedSizeMax
             ? $"copies may add at most {CopiedSizeMax} bytes"
             : Add(path, value?.DeepClone());
+    }
+
+    private bool TryRead(JsonPointer path, out JsonNode? value)
+    {
+        value = null;
+        if (_root is not null && JsonPointer.TryFind(_root, path.Tokens, out value)) return true;
+        value = null;
+        return !path.Tokens.IsEmpty && TryFindParent(path, out var parent) && parent is JsonObject;
     }
 
     private bool TryFindParent(

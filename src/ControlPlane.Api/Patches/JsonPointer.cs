@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Patches;
@@ -24,12 +25,6 @@ internal readonly struct JsonPointer
         for (var i = 0; i < tokens.Length; i++)
         {
             if (!tokens[i].Contains('~')) continue;
-            if (tokens[i].Replace("~0", "", StringComparison.Ordinal).Replace("~1", "", StringComparison.Ordinal)
-                .Contains('~'))
-            {
-                return $"path \"{text}\": write \"~\" as \"~0\"";
-            }
-
             // The order matters: "~01" decodes to "~1".
             tokens[i] = tokens[i].Replace("~1", "/", StringComparison.Ordinal)
                 .Replace("~0", "~", StringComparison.Ordinal);
@@ -55,7 +50,7 @@ internal readonly struct JsonPointer
                 case JsonObject members when members.TryGetPropertyValue(token, out var member):
                     found = member;
                     break;
-                case JsonArray items when TryIndex(token, items.Count - 1, out var index):
+                case JsonArray items when TryIndex(token, items.Count, out var index):
                     found = items[index];
                     break;
                 default:
@@ -66,17 +61,11 @@ internal readonly struct JsonPointer
         return true;
     }
 
-    /// <summary>Parses an array index, which has no leading zeros and is at most <paramref name="indexMax"/>.</summary>
-    public static bool TryIndex(string token, int indexMax, out int index)
+    /// <summary>Parses an index into <paramref name="count"/> positions. A negative one counts from the end.</summary>
+    public static bool TryIndex(string token, int count, out int index)
     {
-        index = 0;
-        if (token.Length is 0 or > 9 || (token[0] == '0' && token.Length > 1)) return false;
-        foreach (var digit in token)
-        {
-            if (!char.IsAsciiDigit(digit)) return false;
-            index = (index * 10) + (digit - '0');
-        }
-
-        return index <= indexMax;
+        if (!int.TryParse(token, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out index)) return false;
+        if (index < 0) index += count;
+        return index >= 0 && index < count;
     }
 }

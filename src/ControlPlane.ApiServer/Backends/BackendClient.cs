@@ -18,6 +18,9 @@ internal sealed class BackendClient(TimeProvider time)
 
     private const int ExcerptSizeMax = 256;
 
+    // Of a response with Retry-After, within the call's timeout, as in client-go.
+    private const int RetriesMax = 10;
+
     // A pooled connection can lead to a pod that is no longer an endpoint of its Service.
     private static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(1);
 
@@ -35,7 +38,7 @@ internal sealed class BackendClient(TimeProvider time)
     /// <summary>The connected plug-ins, whose webhooks are called without HTTPS.</summary>
     public PluginBackends Plugins { get; } = new(time);
 
-    /// <summary>Posts a JSON document. The backend may receive it twice.</summary>
+    /// <summary>Posts a JSON document. The backend may receive it more than once.</summary>
     /// <returns>The body of a successful response.</returns>
     /// <exception cref="BackendException">The call failed or timed out.</exception>
     public Task<byte[]> PostAsync(
@@ -108,6 +111,13 @@ internal sealed class BackendClient(TimeProvider time)
                 await response.Content.LoadIntoBufferAsync(ResponseSizeMax, either.Token);
                 var body = await response.Content.ReadAsByteArrayAsync(either.Token);
                 if (response.IsSuccessStatusCode) return body;
+                if (attempt < RetriesMax && (int)response.StatusCode is 429 or >= 500
+                    && response.Headers.RetryAfter?.Delta is { } delay)
+                {
+                    await Task.Delay(delay < timeout ? delay : timeout, time, either.Token);
+                    continue;
+                }
+
                 var excerpt = Encoding.UTF8.GetString(body.AsSpan(0, Math.Min(body.Length, ExcerptSizeMax))).Trim();
                 throw new BackendException($"{call}: the server responded with status {(int)response.StatusCode}"
                     + (excerpt.Length > 0 ? $": {excerpt}" : ""));

@@ -163,6 +163,12 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
             copy.Metadata()["resourceVersion"] = $"{request.OldRevision}";
         }
 
+        // Go always writes the status, so a webhook's patch can add to it.
+        if (request is { Subresource: null, Resource.Custom: null } && request.Resource.HasSubresource("status"))
+        {
+            copy.ObjectOrNew("status");
+        }
+
         return _isScale ? Scales.Of(copy, request.Resource) : Convert(copy, request.Resource, version);
     }
 

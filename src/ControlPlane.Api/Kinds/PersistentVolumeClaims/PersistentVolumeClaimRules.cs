@@ -38,6 +38,9 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         var spec = document.ObjectOrNew("spec");
         if (isNew)
         {
+            // Mutating webhooks see both.
+            document.ObjectOrNew("status").DefaultText("phase", "Pending");
+            VolumeChecks.AddFinalizer(document, PersistentVolumeClaim.ProtectionFinalizer);
             if (!spec.Has("storageClassName") && StorageClassRules.DefaultOne.FindName(others) is { } chosen)
             {
                 spec["storageClassName"] = chosen;

@@ -30,22 +30,21 @@ public sealed class JsonPatchTests
     [InlineData("""{"a":1}""", """[{"op":"test","path":"/a","value":1.0}]""", """{"a":1}""")]
     [InlineData("""{"":1}""", """[{"op":"remove","path":"/"}]""", """{}""")]
     [InlineData("""{"a":null}""", """[{"op":"test","path":"/a","value":null}]""", """{"a":null}""")]
-    public void Operations_follow_RFC_6902(string document, string patch, string expected) =>
+    [InlineData("""{}""", """[{"op":"test","path":"/a","value":null}]""", """{}""")]
+    [InlineData("""{}""", """[{"op":"replace","path":"/a","value":1}]""", """{"a":1}""")]
+    [InlineData("""{"a":[1,2]}""", """[{"op":"remove","path":"/a/-1"}]""", """{"a":[1]}""")]
+    public void Operations_follow_RFC_6902_with_the_leniency_of_Kubernetes(string document, string patch, string expected) =>
         Assert.Equal(expected, Apply(document, patch).ToJsonString());
 
     [Theory]
     [InlineData("""[{"op":"test","path":"/a","value":2}]""", "operation 0 (test /a): the value is 1")]
-    [InlineData("""[{"op":"test","path":"/x","value":null}]""", "operation 0 (test /x): there is nothing at the path")]
     [InlineData("""[{"op":"remove","path":"/x"}]""", "operation 0 (remove /x): there is nothing at the path")]
-    [InlineData("""[{"op":"replace","path":"/x","value":1}]""", "there is nothing at the path")]
     [InlineData("""[{"op":"add","path":"/x/y","value":1}]""", "the path's parent does not exist")]
-    [InlineData("""[{"op":"add","path":"/l/01","value":1}]""", "\"01\" is not a valid index for a list of length 2")]
     [InlineData("""[{"op":"add","path":"/l/3","value":1}]""", "\"3\" is not a valid index for a list of length 2")]
-    [InlineData("""[{"op":"add","path":"/l/-1","value":1}]""", "is not a valid index")]
+    [InlineData("""[{"op":"add","path":"/l/-4","value":1}]""", "is not a valid index")]
     [InlineData("""[{"op":"remove","path":"/l/-"}]""", "there is nothing at the path")]
     [InlineData("""[{"op":"add","path":"a","value":1}]""", "must start with \"/\"")]
-    [InlineData("""[{"op":"add","path":"/a~2","value":1}]""", "write \"~\" as \"~0\"")]
-    [InlineData("""[{"op":"add","path":"/a"}]""", "value is missing")]
+    [InlineData("""[{"op":"test","path":"/a"}]""", "value is missing")]
     [InlineData("""[{"op":"frob","path":"/a"}]""", "unknown op \"frob\"")]
     [InlineData("""[{"path":"/a"}]""", "op is missing")]
     [InlineData("""[{"op":"move","from":"/o","path":"/o/p"}]""", "cannot be moved into itself")]

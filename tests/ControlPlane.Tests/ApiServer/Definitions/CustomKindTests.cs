@@ -140,7 +140,7 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
         var patched = await OkAsync("PATCH", One, """
             [{"op":"test","path":"/spec/port","value":81},{"op":"replace","path":"/spec/html","value":"y"}]
             """, "application/json-patch+json");
-        Assert.Equal("""{"port":81,"html":"y"}""", patched["spec"]!.ToJsonString());
+        Assert.Equal("""{"html":"y","port":81}""", patched["spec"]!.ToJsonString());
         var (code, rejection) = await server.SendAsync(
             "PATCH", One, """{"spec":{"port":82}}""", "application/strategic-merge-patch+json");
         Assert.Equal((415, "UnsupportedMediaType"), (code, (string?)rejection!["reason"]));
