@@ -28,6 +28,9 @@ public sealed record AuditOrigin(string? Via, IReadOnlyList<string> Addresses, s
     /// <summary>The authenticated user, if the request runs as another one.</summary>
     internal Caller? Impersonator { get; init; }
 
+    /// <summary>The client's <c>Audit-ID</c>, or null. It can be forged, and need not be unique.</summary>
+    internal string? Id { get; init; }
+
     public static AuditOrigin Of(HttpContext http, string? via)
     {
         var addresses = http.Request.Headers.GetCommaSeparatedValues("X-Forwarded-For")
@@ -41,6 +44,9 @@ public sealed record AuditOrigin(string? Via, IReadOnlyList<string> Addresses, s
         return new(via, addresses, agent[..Math.Min(agent.Length, 1024)])
         {
             Impersonator = http.Items[ImpersonatorItem] as Caller,
+            // It is returned in a response header. The operations within a stream each get their own.
+            Id = via is null or "registry" && http.Request.Headers["Audit-ID"] is [{ Length: > 0 and <= 64 } id]
+                && !id.AsSpan().ContainsAnyExceptInRange(' ', '~') ? id : null,
         };
     }
 }

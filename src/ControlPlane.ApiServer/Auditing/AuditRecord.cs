@@ -33,6 +33,7 @@ public sealed class AuditRecord
         string? uri, string? version)
     {
         (_log, _rule, _access) = (log, rule, access);
+        Id = origin.Id ?? Guid.NewGuid().ToString();
         version ??= access.Version;
         _event = new()
         {
@@ -59,7 +60,7 @@ public sealed class AuditRecord
         SetIfAny(target, "subresource", access.Subresource);
     }
 
-    internal string Id { get; } = Guid.NewGuid().ToString();
+    internal string Id { get; }
 
     /// <summary>The record that admission plug-ins annotate, or null if the request is not audited.</summary>
     internal static AuditRecord? Current

@@ -2,7 +2,9 @@ using System.Runtime.CompilerServices;
 using ControlPlane.Commands;
 using Microsoft.Extensions.Logging;
 using OpenTelemetry;
+using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
+using OpenTelemetry.Trace;
 
 namespace ControlPlane.Hosting;
 
@@ -35,7 +37,19 @@ internal static class TraceExport
     private static IDisposable StartExporter(string service) => OpenTelemetrySdk.Create(sdk => sdk
         .ConfigureResource(resource =>
             resource.AddService(service, serviceVersion: VersionCommand.Version).AddEnvironmentVariableDetector())
-        .WithTracing(tracing => tracing.AddSource("ControlPlane.*"))
-        // Unlike AddOtlpExporter, this also reads the OTEL_EXPORTER_OTLP_TRACES_* variables.
-        .UseOtlpExporter());
+        .WithTracing(tracing => tracing.AddSource("ControlPlane.*").AddOtlpExporter(ApplyTraceVariables)));
+
+    // AddOtlpExporter reads only the general variables. UseOtlpExporter reads these too, but exports every signal.
+    private static void ApplyTraceVariables(OtlpExporterOptions options)
+    {
+        const string Prefix = "OTEL_EXPORTER_OTLP_TRACES_";
+        if (Read($"{Prefix}PROTOCOL") is { } protocol)
+        {
+            options.Protocol = protocol == "grpc" ? OtlpExportProtocol.Grpc : OtlpExportProtocol.HttpProtobuf;
+        }
+
+        if (Read($"{Prefix}ENDPOINT") is { } endpoint) options.Endpoint = new(endpoint);
+        if (Read($"{Prefix}HEADERS") is { } headers) options.Headers = headers;
+        if (int.TryParse(Read($"{Prefix}TIMEOUT"), out var milliseconds)) options.TimeoutMilliseconds = milliseconds;
+    }
 }

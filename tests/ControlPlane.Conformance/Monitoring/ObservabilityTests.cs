@@ -38,6 +38,7 @@ public sealed class ObservabilityTests
             ["OTEL_EXPORTER_OTLP_ENDPOINT"] = await collector.StartAsync(),
             ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf",
             ["OTEL_BSP_SCHEDULE_DELAY"] = "200",
+            ["OTEL_METRIC_EXPORT_INTERVAL"] = "200",
             ["KUBECONFIG"] = scratch["s/kubeconfig"],
         };
         var policy = Repository.Read("docs/operations/audit.md").Split("```yaml\n")[1].Split("```")[0];
@@ -55,6 +56,7 @@ public sealed class ObservabilityTests
         const string Pods = "patch deployments > reconcile Deployment > reconcile ReplicaSet";
         await ShowsAsync(() => Task.FromResult(collector.Paths), "patch deployments > admission",
             "patch deployments > commit", $"{Pods} > commit", $"{Pods} > schedule Pod", $"{Pods} > start container");
+        Assert.Equal(["/v1/traces"], collector.RequestedPaths.Keys);
         string[] metadata = ["get", "deployment/web", "-o", "jsonpath={.metadata.generation}{.metadata.annotations}"];
         var before = await kubectl.OkAsync(metadata);
         await kubectl.OkWithInputAsync(Manifest, "apply", "--server-side", "-f", "-");

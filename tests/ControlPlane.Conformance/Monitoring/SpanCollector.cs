@@ -18,7 +18,8 @@ internal sealed class SpanCollector : IAsyncDisposable
         _app = builder.Build();
         _app.Run(async http =>
         {
-            Assert.Equal("/v1/traces", http.Request.Path);
+            RequestedPaths[$"{http.Request.Path}"] = true;
+            if (http.Request.Path != "/v1/traces") return;
             // resource_spans, scope_spans and spans; then span_id, parent_span_id and name.
             var resources = Read(await ByteString.FromStreamAsync(http.Request.Body), 1);
             foreach (var span in resources.SelectMany(one => Read(one, 2)).SelectMany(scope => Read(scope, 2)))
@@ -27,6 +28,8 @@ internal sealed class SpanCollector : IAsyncDisposable
             }
         });
     }
+
+    public ConcurrentDictionary<string, bool> RequestedPaths { get; } = [];
 
     /// <summary>Each span with its ancestors, such as <c>create jobs > commit</c>, one per line.</summary>
     public string Paths => string.Join('\n', _spans.Keys.Select(PathOf).Distinct().Order());

@@ -109,6 +109,14 @@ public sealed class AuditTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_client_can_choose_the_audit_ID()
+    {
+        await StartAsync("{level: Metadata}");
+        _client.DefaultRequestHeaders.Add("Audit-ID", "mine");
+        Assert.Equal("mine", (await SendAsync("GET", Secrets)).Text("auditID"));
+    }
+
+    [Fact]
     public async Task A_rejected_token_is_logged()
     {
         await StartAsync("{level: Metadata}");
