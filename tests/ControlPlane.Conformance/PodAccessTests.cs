@@ -128,6 +128,9 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
 
         Assert.Equal($"{PodPath}/proxy/", $"{(await _http.GetAsync($"{PodPath}/proxy")).Headers.Location}");
         Assert.Equal($"{PodPath}/proxy/new", $"{(await _http.GetAsync($"{PodPath}/proxy/old")).Headers.Location}");
+        Assert.Equal($"<a href=\"{service}/proxy/next\">", await _http.GetStringAsync($"{service}/proxy/page"));
+        using var options = await _http.SendAsync(new(HttpMethod.Options, $"{PodPath}/proxy/a"));
+        Assert.Equal("OPTIONS /a ", await options.Content.ReadAsStringAsync());
         Assert.Equal(HttpStatusCode.ServiceUnavailable, (await _http.GetAsync($"{service}:81/proxy/")).StatusCode);
         Assert.Equal(HttpStatusCode.BadRequest, (await _http.GetAsync($"{PodPath}:nope/proxy/")).StatusCode);
         using var socket = await ConnectAsync("", $"{PodPath}/proxy/socket");
@@ -148,6 +151,14 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
             using var socket = await http.WebSockets.AcceptWebSocketAsync();
             await socket.SendAsync("upgraded"u8.ToArray(), WebSocketMessageType.Text, true, http.RequestAborted);
             await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, http.RequestAborted);
+            return;
+        }
+
+        if (http.Request.Path == "/page")
+        {
+            var page = "<a href=\"/next\">";
+            (http.Response.ContentType, http.Response.ContentLength) = ("text/html; charset=utf-8", page.Length);
+            await http.Response.WriteAsync(page);
             return;
         }
 

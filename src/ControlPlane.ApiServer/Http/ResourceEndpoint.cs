@@ -37,7 +37,8 @@ internal sealed class ResourceEndpoint(
 {
     public async Task ServeAsync(HttpContext http, RequestTarget target, string verb, Caller caller)
     {
-        RequireVerb(target, verb);
+        // OPTIONS has no verb, so as on Kubernetes only a rule for all verbs allows it.
+        if (!(target.IsProxy && HttpMethods.IsOptions(http.Request.Method))) RequireVerb(target, verb);
         var cancellationToken = http.RequestAborted;
         if (target.Name is not null && NodeScope.Of(caller) is { } scope)
         {

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.IO.Compression;
 using System.Net;
 using System.Net.Http.Headers;
 using ControlPlane.Api.Errors;
@@ -30,22 +31,25 @@ internal static class HttpForwarder
         if (response.Headers.Location is { } location)
         {
             response.Headers.Remove("Location");
-            response.Headers.TryAddWithoutValidation("Location", Redirect(location));
+            response.Headers.TryAddWithoutValidation("Location", ThroughProxy(location.OriginalString));
         }
 
-        await RespondAsync(http, response, cancellationToken);
+        await RespondAsync(http, response, cancellationToken, new(ThroughProxy));
 
-        // Rewrite redirects within the backend so that they go through the proxy.
-        string Redirect(Uri to) =>
-            to.OriginalString is ['/'] or ['/', not '/', ..] ? prefix + to.OriginalString
-            : to.IsAbsoluteUri && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)
+        // Rewrites a redirect or link within the backend.
+        string ThroughProxy(string url) =>
+            url.StartsWith($"{prefix}/", StringComparison.Ordinal) ? url
+            : url is ['/'] or ['/', not '/', ..] ? prefix + url
+            : Uri.TryCreate(url, UriKind.Absolute, out var to)
+                && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)
                 ? prefix + to.PathAndQuery + to.Fragment
-                : to.OriginalString;
+                : url;
     }
 
     /// <summary>Streams a backend's response to the client.</summary>
+    /// <param name="links">Rewrites the response if it is a whole HTML page. Null leaves it unchanged.</param>
     public static async Task RespondAsync(
-        HttpContext http, HttpResponseMessage response, CancellationToken cancellationToken)
+        HttpContext http, HttpResponseMessage response, CancellationToken cancellationToken, HtmlLinks? links = null)
     {
         CopyHeaders(response.Headers, http.Response.Headers);
         CopyHeaders(response.Content.Headers, http.Response.Headers);
@@ -64,13 +68,24 @@ internal static class HttpForwarder
         }
 
         http.Response.StatusCode = (int)response.StatusCode;
+        var encoding = string.Join(',', response.Content.Headers.ContentEncoding);
+        if (response.Content.Headers.ContentType?.MediaType != "text/html" || encoding is not ("" or "gzip")
+            || response.StatusCode == HttpStatusCode.PartialContent)
+        {
+            links = null;
+        }
+
+        if (links is not null) (http.Response.ContentLength, http.Response.Headers.ContentEncoding) = (null, default);
+        await using var plain =
+            links is not null && encoding == "gzip" ? new GZipStream(body, CompressionMode.Decompress) : body;
         try
         {
             // Send the headers without waiting for the body of a streaming response.
             await http.Response.Body.FlushAsync(cancellationToken);
-            await body.CopyToAsync(http.Response.Body, cancellationToken);
+            await (links?.CopyAsync(plain, http.Response.Body, cancellationToken)
+                ?? body.CopyToAsync(http.Response.Body, cancellationToken));
         }
-        catch (IOException)
+        catch (Exception broken) when (broken is IOException or InvalidDataException)
         {
             // Aborting the connection is the only way to signal that the body is incomplete.
             http.Abort();
