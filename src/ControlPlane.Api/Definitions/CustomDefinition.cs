@@ -26,6 +26,8 @@ public sealed class CustomDefinition
             : null;
         var versions = document.Items("spec", "versions").ToList();
         var made = versions.ConvertAll(version => CreateDescriptor(document, version, outline.SchemaOf(version)));
+        ListKind = document.Text("status", "acceptedNames", "listKind");
+        Versions = [.. made];
         Stored = made[Math.Max(0, versions.FindIndex(version => version.Flag("storage") == true))];
         Served = [.. made.Where((_, index) => versions[index].Flag("served") == true)];
     }
@@ -49,6 +51,11 @@ public sealed class CustomDefinition
     /// Whether the definition is being deleted. Its objects are deleted first, and new ones are rejected.
     /// </summary>
     public bool IsTerminating { get; }
+
+    internal string ListKind { get; }
+
+    /// <summary>All versions, served or not.</summary>
+    internal ImmutableArray<ResourceDescriptor> Versions { get; }
 
     /// <summary>The served versions. May be empty.</summary>
     public ImmutableArray<ResourceDescriptor> Served { get; }

@@ -33,6 +33,9 @@ public sealed class CustomKind : ICustomKind
 
     public ResourceDescriptor StoredAs => _definition.Stored;
 
+    /// <summary>The <c>kind</c> of a list of these objects.</summary>
+    public string ListKind => _definition.ListKind is "" ? $"{_kind.Kind}List" : _definition.ListKind;
+
     /// <summary>An opaque string that changes whenever the definition's spec changes.</summary>
     public string Fingerprint => _definition.Fingerprint;
 
@@ -78,6 +81,10 @@ public sealed class CustomKind : ICustomKind
         DocumentReader.Report(
             [.. cleaner.Unknown, .. pruning.Unknown], _kind, validation, duplicates, warnings, cleaner, sent);
     }
+
+    /// <summary>Returns one of this kind's versions, or null if the definition does not list it.</summary>
+    public ResourceDescriptor? FindVersion(string apiVersion) =>
+        _definition.Versions.FirstOrDefault(version => version.Kind.ApiVersion == apiVersion);
 
     /// <summary>Returns whether an object at this revision predates a schema change and so may lack defaults.</summary>
     public bool MayLackDefaults(long revision) => MayPredateSchema(revision) && Schema.Structure.HasDefaults;

@@ -99,6 +99,8 @@ public static class OpenApiDocuments
     private static JsonObject V3Operation(OpenApiOperation operation, OpenApiTypes types)
     {
         var body = Common(operation, V3Parameter);
+        // Go omits an empty list, and aggregators compare what they have read and written.
+        if (body["parameters"] is JsonArray { Count: 0 }) body.Remove("parameters");
         if (operation.Request is { } request)
         {
             body["requestBody"] = new JsonObject

@@ -6,7 +6,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>Validates <c>metadata</c>. The rules are the same for every kind, except for the syntax of names.</summary>
+/// <summary>Validates <c>metadata</c>. Only the syntax of names and finalizers depends on the kind.</summary>
 public static class MetadataValidation
 {
     /// <summary>The maximum total size of all annotation keys and values, in UTF-8 bytes.</summary>
@@ -59,7 +59,7 @@ public static class MetadataValidation
         ValidateLabels(metadata["labels"] as JsonObject, "metadata.labels", errors);
         ValidateAnnotations(metadata["annotations"] as JsonObject, "metadata.annotations", errors);
         ValidateOwners(metadata["ownerReferences"] as JsonArray, errors);
-        ValidateFinalizers(metadata.Texts("finalizers"), errors);
+        ValidateFinalizers(metadata.Texts("finalizers"), resource, errors);
     }
 
     /// <summary>Validates the labels of an object or template.</summary>
@@ -171,7 +171,7 @@ public static class MetadataValidation
             const string field = "metadata.ownerReferences";
             var kind = owner.Text("kind");
             var apiVersion = owner.Text("apiVersion");
-            if (GroupVersionKind.From(apiVersion, kind).Version.Length == 0)
+            if (GroupVersionKind.From(apiVersion, kind).Version.Length == 0 || apiVersion.Split('/').Length > 2)
             {
                 errors.Invalid($"{field}.apiVersion", Quote(apiVersion), "version must not be empty");
             }
@@ -179,7 +179,7 @@ public static class MetadataValidation
             if (kind.Length == 0) errors.Invalid($"{field}.kind", Quote(kind), "must not be empty");
             if (owner.Text("name").Length == 0) errors.Invalid($"{field}.name", "\"\"", "must not be empty");
             if (owner.Text("uid").Length == 0) errors.Invalid($"{field}.uid", "\"\"", "must not be empty");
-            if (kind == "Event" && apiVersion is "v1" or "events.k8s.io/v1")
+            if (kind == "Event" && apiVersion == "v1")
             {
                 errors.Invalid(field, Quote($"{apiVersion}, Kind={kind}"),
                     $"{apiVersion}, Kind={kind} is disallowed from being an owner");
@@ -201,7 +201,37 @@ public static class MetadataValidation
         }
     }
 
-    private static void ValidateFinalizers(IReadOnlyList<string> names, FieldErrors errors)
+    /// <summary>Warns about the finalizers without a domain that a write adds to a custom object.</summary>
+    public static void WarnAboutFinalizers(JsonObject document, JsonObject? existing, ICollection<string> warnings)
+    {
+        var added = document.Texts("metadata", "finalizers").Except(existing.Texts("metadata", "finalizers"));
+        foreach (var name in added.Where(LacksDomain))
+        {
+            warnings.Add($"metadata.finalizers: {Quote(name)}: prefer a domain-qualified finalizer name"
+                + $"{(name.Contains('.') ? " including a path (/)" : "")} to avoid accidental conflicts with other"
+                + " finalizer writers");
+        }
+    }
+
+    /// <summary>Removes the owner references that repeat an earlier one exactly, with a warning.</summary>
+    public static void RemoveDuplicateOwners(JsonObject metadata, ICollection<string> warnings)
+    {
+        if (metadata["ownerReferences"] is not JsonArray { Count: > 1 } owners) return;
+        var seen = new HashSet<string?>();
+        if (owners.RemoveAll(owner => !seen.Add(owner?.ToJsonString())) == 0) return;
+        warnings.Add("metadata.ownerReferences: duplicate entries were removed; list each owner once");
+    }
+
+    private static bool LacksDomain(string finalizer) =>
+        !finalizer.Contains('/') && !StandardFinalizers.Contains(finalizer);
+
+    // Kubernetes has this rule only for the kinds that share the validation of its core group.
+    private static bool RequiresFinalizerDomain(ResourceDescriptor resource) => resource.Custom is null
+        && resource.Group is not ("coordination.k8s.io" or "apiextensions.k8s.io" or "apiregistration.k8s.io"
+            or "admissionregistration.k8s.io" or "node.k8s.io" or "policy" or "controlplane.dev")
+        && resource is not { Group: "", Plural: "events" };
+
+    private static void ValidateFinalizers(IReadOnlyList<string> names, ResourceDescriptor resource, FieldErrors errors)
     {
         foreach (var name in names)
         {
@@ -209,7 +239,7 @@ public static class MetadataValidation
             {
                 errors.Invalid("metadata.finalizers", Quote(name), problem);
             }
-            else if (!name.Contains('/') && !StandardFinalizers.Contains(name))
+            else if (LacksDomain(name) && RequiresFinalizerDomain(resource))
             {
                 errors.Invalid("metadata.finalizers", Quote(name),
                     "name is neither a standard finalizer name nor is it fully qualified");

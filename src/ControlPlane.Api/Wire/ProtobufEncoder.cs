@@ -145,7 +145,7 @@ internal sealed class ProtobufEncoder
                 else return false;
                 break;
             case ProtobufForm.Json:
-                Write(Encoding.UTF8.GetBytes(node.ToJsonString()));
+                Write(StoredForm.Encode(writer => node.WriteTo(writer)));
                 WriteLength(1, end);
                 break;
             case ProtobufForm.Strings when node is JsonArray items:

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
@@ -34,6 +35,11 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
     {
         if (request.Subresource is not null) return;
         KindTable.RulesOf(request.Resource).Warn(request.Object!, request.Warnings);
+        if (request.Resource.Custom is not null)
+        {
+            MetadataValidation.WarnAboutFinalizers(request.Object!, request.OldObject, request.Warnings);
+        }
+
         new NodeFeatureWarnings(request.View, request.Warnings).Add(request.Object!, request.Resource);
         ClusterFeatureWarnings.Add(request);
     }

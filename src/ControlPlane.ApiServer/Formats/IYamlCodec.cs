@@ -9,10 +9,11 @@ namespace ControlPlane.ApiServer.Formats;
 public interface IYamlCodec
 {
     /// <summary>Parses the first YAML document into JSON.</summary>
+    /// <param name="repeatedKeys">Receives each duplicate key that has replaced another value.</param>
     /// <exception cref="FormatException">
     /// Invalid YAML. The message gives the line, the column and what was expected.
     /// </exception>
-    JsonNode? Decode(ReadOnlySpan<byte> utf8);
+    JsonNode? Decode(ReadOnlySpan<byte> utf8, ISet<(string Key, long Line)> repeatedKeys);
 
     /// <summary>Encodes the document as UTF-8 YAML, with sorted keys and a trailing newline.</summary>
     byte[] Encode(JsonNode document);

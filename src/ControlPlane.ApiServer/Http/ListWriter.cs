@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
@@ -166,10 +167,11 @@ internal sealed class ListWriter(
                 ObjectEncoder.WriteTableHead(output, resource, form.MetaVersion, Metadata(), hasColumns: true);
                 return;
             case ResponseShape.PartialObjectMetadata or ResponseShape.PartialObjectMetadataList:
-                WriteKind(output, "PartialObjectMetadata", $"meta.k8s.io/{form.MetaVersion}");
+                WriteKind(output, "PartialObjectMetadataList", $"meta.k8s.io/{form.MetaVersion}");
                 break;
             default:
-                WriteKind(output, resource.Kind.Kind, resource.Kind.ApiVersion);
+                WriteKind(
+                    output, CustomKind.Of(resource)?.ListKind ?? $"{resource.Kind.Kind}List", resource.Kind.ApiVersion);
                 break;
         }
 
@@ -189,10 +191,11 @@ internal sealed class ListWriter(
                 ObjectEncoder.WritePartialMetadata(output, StoredObjects.ToObject(resource, record), form.MetaVersion);
                 return default;
             default:
-                // List items omit kind and apiVersion.
+                // Items omit kind and apiVersion, unless they are custom objects.
+                output.Write(resource.Custom is null ? "{\"metadata\":{"u8 : _stored);
                 var members = record.Value[_stored.Length..];
                 var separator = members.Span[0] == (byte)'}' ? "" : ",";
-                Write(output, $"{{\"metadata\":{{\"resourceVersion\":\"{record.Modified}\"{separator}");
+                Write(output, $"\"resourceVersion\":\"{record.Modified}\"{separator}");
                 return members;
         }
     }
@@ -200,8 +203,8 @@ internal sealed class ListWriter(
     // Returns the members of the list's metadata, without braces.
     private byte[] Metadata() => ResponseWriter.ListMetadata(page.Revision, page.Continue, page.RemainingCount);
 
-    private static void WriteKind(IBufferWriter<byte> output, string item, string apiVersion) =>
-        Write(output, $"{{\"kind\":\"{item}List\",\"apiVersion\":\"{apiVersion}\",\"metadata\":{{");
+    private static void WriteKind(IBufferWriter<byte> output, string kind, string apiVersion) =>
+        Write(output, $"{{\"kind\":\"{kind}\",\"apiVersion\":\"{apiVersion}\",\"metadata\":{{");
 
     private static void Write(IBufferWriter<byte> output, string text) => Encoding.UTF8.GetBytes(text, output);
 }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Schemas;
@@ -26,6 +27,8 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
     /// would see a connection reset instead of the error.
     /// </summary>
     public const int DrainedSizeMax = 16 * 1024 * 1024;
+
+    private const int RepeatedKeysShownMax = 10;
 
     private const string Protobuf = "application/vnd.kubernetes.protobuf";
 
@@ -57,14 +60,15 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
                 + " application/json, application/yaml, application/vnd.kubernetes.protobuf");
         }
 
-        return ReadAsync(request, (bytes, duplicates) => Decode(media, bytes, duplicates, kind), cancellationToken);
+        return ReadAsync(request, (bytes, duplicates) => Decode(request, bytes, duplicates, kind), cancellationToken);
     }
 
     /// <summary>Reads the body as a patch of any type.</summary>
     /// <exception cref="ApiException">400 if it is malformed, 413 if it is too large.</exception>
     public Task<Body<JsonNode>> ReadPatchAsync(
         HttpRequest request, PatchKind kind, CancellationToken cancellationToken) => kind == PatchKind.Apply
-        ? ReadAsync<JsonNode>(request, DecodeConfiguration, cancellationToken)
+        ? ReadAsync<JsonNode>(
+            request, (bytes, duplicates) => DecodeConfiguration(request, bytes, duplicates), cancellationToken)
         : ReadAsync(request, (bytes, _) => DocumentReader.ParsePatch(bytes.Span), cancellationToken);
 
     /// <summary>Reads the body as a read-only batch of patches. The caller must also dispose the content.</summary>
@@ -80,9 +84,8 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         var isHttp1 = request.Protocol.StartsWith("HTTP/1", StringComparison.Ordinal);
         var isAbsent = request.ContentLength is null && isHttp1 && request.Headers.TransferEncoding.Count == 0;
         if (request.ContentLength is 0 || isAbsent) return null;
-        var media = MediaTypeOf(request);
         using var body = await ReadAsync(request, (bytes, duplicates) =>
-            bytes.Span.Trim(" \r\n\t"u8).IsEmpty ? null : Decode(media, bytes, duplicates, kind), cancellationToken);
+            bytes.Span.Trim(" \r\n\t"u8).IsEmpty ? null : Decode(request, bytes, duplicates, kind), cancellationToken);
         return body.Content;
     }
 
@@ -155,19 +158,20 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
     private static bool IsYaml(string media) => media is "application/yaml" or "application/x-yaml" or "text/yaml";
 
     // Any other media type is read as JSON.
-    private JsonObject Decode(string media, ReadOnlyMemory<byte> bytes, List<string> duplicates, string kind)
+    private JsonObject Decode(HttpRequest request, ReadOnlyMemory<byte> bytes, List<string> duplicates, string kind)
     {
+        var media = MediaTypeOf(request);
         if (media == Protobuf) return ProtobufTranscoder.Decode(bytes.Span);
         return IsYaml(media) && yaml is not null
-            ? DecodeYaml(bytes, kind)
+            ? DecodeYaml(request, bytes, kind)
             : DocumentReader.Parse(bytes.Span, duplicates, kind);
     }
 
     // An apply patch is YAML, but most clients send JSON, which is faster to parse.
-    private JsonObject DecodeConfiguration(ReadOnlyMemory<byte> bytes, List<string> duplicates)
+    private JsonObject DecodeConfiguration(HttpRequest request, ReadOnlyMemory<byte> bytes, List<string> duplicates)
     {
         var start = bytes.Span.TrimStart(" \r\n\t"u8);
-        if (yaml is not null && !start.StartsWith("{"u8)) return DecodeYaml(bytes, "apply patch");
+        if (yaml is not null && !start.StartsWith("{"u8)) return DecodeYaml(request, bytes, "apply patch");
         try
         {
             return DocumentReader.Parse(bytes.Span, duplicates, "apply patch");
@@ -176,21 +180,41 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         {
             // YAML in flow style also starts with a brace.
             duplicates.Clear();
-            return DecodeYaml(bytes, "apply patch");
+            return DecodeYaml(request, bytes, "apply patch");
         }
     }
 
-    private JsonObject DecodeYaml(ReadOnlyMemory<byte> bytes, string kind)
+    private JsonObject DecodeYaml(HttpRequest request, ReadOnlyMemory<byte> bytes, string kind)
     {
         try
         {
-            return yaml!.Decode(bytes.Span) as JsonObject
+            var repeated = new HashSet<(string Key, long Line)>();
+            var document = yaml!.Decode(bytes.Span, repeated) as JsonObject
                 ?? throw new FormatException("the document is not a mapping of names to values");
+            if (repeated.Count > 0) Report(request, repeated);
+            return document;
         }
         catch (FormatException exception)
         {
             throw ApiErrors.BadRequest($"the object provided is unrecognized (must be of type {kind}): yaml:"
                 + $" {exception.Message}");
+        }
+    }
+
+    private static void Report(HttpRequest request, IEnumerable<(string Key, long Line)> repeatedKeys)
+    {
+        var problems = repeatedKeys.Take(RepeatedKeysShownMax)
+            .Select(one => $"line {one.Line}: key \"{Excerpt.Of(one.Key, 100)}\" already set in map");
+        var validation = request.Text("fieldValidation");
+        if (validation == "Strict")
+        {
+            throw ApiErrors.BadRequest($"strict decoding error: {string.Join(", ", problems)}; keep one of each");
+        }
+
+        // The body is parsed again when a write is retried.
+        if (validation != "Ignore" && request.HttpContext.Items.TryAdd(typeof(RequestBody), null))
+        {
+            WarningHeaders.Add(request.HttpContext.Response, problems);
         }
     }
 

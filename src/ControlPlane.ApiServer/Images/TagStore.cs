@@ -89,7 +89,8 @@ internal sealed class TagStore(PipelineContext context, IResourceClient client)
     {
         const int DigestLength = 71;
         var pinned = new HashSet<string>();
-        foreach (var resource in context.Kinds.Latest.All.Where(kind => kind.IsNamespaced && kind.Plural != "events"))
+        foreach (var resource in context.Kinds.Latest.All
+            .Where(kind => kind is { IsNamespaced: true } and not { Custom: null, Plural: "events" }))
         {
             var prefix = ObjectKeys.Prefix(resource, @namespace);
             foreach (var record in view.Range(prefix, ObjectKeys.EndOf(prefix)))

@@ -20,6 +20,9 @@ public sealed class CertificateAuthority
     // Tolerates clock skew, so that a new certificate is not rejected as "not yet valid".
     private static readonly TimeSpan Backdate = TimeSpan.FromHours(1);
 
+    // Clients renew at a fraction of the validity, so a short-lived certificate must not be half over when issued.
+    private static readonly TimeSpan ShortBackdate = TimeSpan.FromMinutes(5);
+
     // The CA and the certificates in pki/ are valid from a fixed date, so that a clock that was ahead does no harm.
     private static readonly DateTimeOffset ValidFrom = new(2020, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
@@ -106,7 +109,7 @@ public sealed class CertificateAuthority
 
     /// <param name="lifetime">Limited to one year, which is also the default.</param>
     internal string SignClient(X500DistinguishedName subject, PublicKey key, DateTimeOffset now, TimeSpan? lifetime) =>
-        Sign(LeafRequest(subject, key, [new(ClientUsage)]), now - Backdate,
+        Sign(LeafRequest(subject, key, [new(ClientUsage)]), now - (lifetime is null ? Backdate : ShortBackdate),
             now + (lifetime < LeafLifetime ? lifetime.Value : LeafLifetime));
 
     /// <summary>

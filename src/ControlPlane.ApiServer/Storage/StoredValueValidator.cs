@@ -37,16 +37,11 @@ internal sealed partial class StoredValueValidator(ILogger logger)
     /// </summary>
     public Record? Check(ResourceDescriptor resource, Record record)
     {
-        if (VersionConversion.NeedsConversion(resource))
-        {
-            return Check(VersionConversion.StoredAs(resource), record) is { } stored
-                ? stored with { Value = VersionConversion.Convert(stored.Value.Span, resource) }
-                : null;
-        }
-
-        return CustomKind.Of(resource) is { } custom && custom.MayPredateSchema(record.Modified.Value)
-            ? ApplySchema(Find(resource, record), custom)
-            : Find(resource, record);
+        if (CustomKind.Of(resource) is { } custom) return CheckCustom(resource, custom, record);
+        if (!VersionConversion.NeedsConversion(resource)) return Find(resource, record);
+        return Find(VersionConversion.StoredAs(resource), record) is { } stored
+            ? stored with { Value = VersionConversion.Convert(stored.Value.Span, resource) }
+            : null;
     }
 
     /// <summary>
@@ -65,6 +60,29 @@ internal sealed partial class StoredValueValidator(ILogger logger)
         return Volatile.Read(ref _written[(fingerprint >> 32) % WrittenCount]) == fingerprint;
     }
 
+    // An object stays in the version in which it was last written, which need not be the current storage version.
+    private Record? CheckCustom(ResourceDescriptor resource, CustomKind custom, Record record)
+    {
+        var own = record.Value.Span.StartsWith(HeadOf(resource)) ? resource
+            : custom.FindVersion(ApiVersionOf(record.Value.Span)) ?? custom.StoredAs;
+        var stored = Find(own, record);
+        if (custom.MayPredateSchema(record.Modified.Value)) stored = ApplySchema(stored, CustomKind.Of(own)!);
+        return stored is null || own.Version == resource.Version ? stored
+            : stored with { Value = StoredForm.Encode(custom.Convert(StoredObjects.ToDocument(stored))) };
+    }
+
+    // Returns "" unless the value is in canonical form.
+    private static string ApiVersionOf(ReadOnlySpan<byte> value)
+    {
+        var prefix = "{\"apiVersion\":\""u8;
+        return value.StartsWith(prefix) && value[prefix.Length..].IndexOf((byte)'"') is >= 0 and var length
+            ? Encoding.UTF8.GetString(value.Slice(prefix.Length, length))
+            : "";
+    }
+
+    private byte[] HeadOf(ResourceDescriptor resource) =>
+        _heads.GetOrAdd(resource, static one => StoredForm.HeadOf(one.Kind.ApiVersion, one.Kind.Kind));
+
     private static Record? ApplySchema(Record? record, CustomKind custom)
     {
         if (record is null) return null;
@@ -79,11 +97,13 @@ internal sealed partial class StoredValueValidator(ILogger logger)
     {
         var fingerprint = FingerprintOf(record.Key.Span, record.Modified.Value);
         ref var remembered = ref _valid[(fingerprint >> 32) % ValidCacheSize];
-        if (Volatile.Read(ref remembered) == fingerprint) return record;
-        var head = _heads.GetOrAdd(resource, static one => StoredForm.HeadOf(one.Kind.ApiVersion, one.Kind.Kind));
+        var isKnown = Volatile.Read(ref remembered) == fingerprint;
+        // A custom object may have been valid in a version that has since been removed.
+        if (isKnown && resource.Custom is null) return record;
         if (ObjectKeys.IsOf(resource, record.Key.Span))
         {
-            if (record.Value.Span.StartsWith(head) && (WasWrittenHere(record) || IsValidJson(record.Value.Span)))
+            if (record.Value.Span.StartsWith(HeadOf(resource))
+                && (isKnown || WasWrittenHere(record) || IsValidJson(record.Value.Span)))
             {
                 Volatile.Write(ref remembered, fingerprint);
                 return record;
@@ -149,7 +169,7 @@ internal sealed partial class StoredValueValidator(ILogger logger)
             }
 
             if (document["apiVersion"]?.ToString() == resource.Kind.ApiVersion) return StoredForm.Encode(document);
-            // Stored before the CRD changed its storage version.
+            // Stored in a version that the CRD no longer lists.
             return CustomKind.Of(resource)?.Convert(document) is { } converted ? StoredForm.Encode(converted) : null;
         }
         catch (Exception exception) when (exception is JsonException or ArgumentException or InvalidOperationException)

@@ -109,9 +109,8 @@ internal sealed class Update(
         _result = WriteSteps.ToObject(document, stored, key.Resource);
         if (request.IsRemoval) return Transaction.DeleteIf(record.Key, record.Modified);
         // Rewriting an object unchanged is how users migrate it to a new storage version.
-        if (ConversionWebhooks.Apply(key.Resource)
-            && !ConversionWebhooks.HasVersion(
-                request.View.Get(record.Key.Span)!, CustomKind.Of(key.Resource)!.StoredAs))
+        if (CustomKind.Of(key.Resource) is { } custom
+            && !ConversionWebhooks.HasVersion(request.View.Get(record.Key.Span)!, custom.StoredAs))
         {
             return Transaction.PutIf(record.Key, record.Modified, stored);
         }

@@ -29,6 +29,9 @@ internal static class WriteSteps
     // With 27^5 suffixes, a few attempts are enough to find a free name.
     private const int GeneratedNamesMax = 8;
 
+    // With its suffix, a generated name fits a label value.
+    private const int GeneratedPrefixLengthMax = 58;
+
     /// <summary>Prunes and defaults a new document, generates its name and records its field manager.</summary>
     public static void Build(PipelineContext context, Draft draft)
     {
@@ -93,7 +96,13 @@ internal static class WriteSteps
     public static ResourceObject ToObject(JsonObject document, byte[] stored, ResourceDescriptor resource)
     {
         var metadata = document.Metadata();
-        if (VersionConversion.NeedsConversion(resource)) stored = StoredForm.Encode(document);
+        if (VersionConversion.NeedsConversion(resource))
+        {
+            // Without a webhook, the fields that a custom resource's storage version lacks are not stored.
+            stored = CustomKind.Of(resource) is { ConversionWebhook: null }
+                ? VersionConversion.Convert(stored, resource) : StoredForm.Encode(document);
+        }
+
         var @namespace = resource.IsNamespaced ? metadata.Text("namespace") : null;
         return new ResourceObject(resource, @namespace, metadata.Text("name"), metadata.Text("uid"), 0, stored);
     }
@@ -163,11 +172,12 @@ internal static class WriteSteps
         }
 
         var metadata = draft.Document.Metadata();
+        MetadataValidation.RemoveDuplicateOwners(metadata, draft.Request.Warnings);
         if (draft.OldObject is not null || metadata.Text("name").Length > 0) return;
         if (metadata.Text("generateName") is not { Length: > 0 } prefix) return;
         for (var attempt = 0; attempt < GeneratedNamesMax; attempt++)
         {
-            var name = prefix + context.Ids.NewNameSuffix();
+            var name = prefix[..Math.Min(prefix.Length, GeneratedPrefixLengthMax)] + context.Ids.NewNameSuffix();
             metadata["name"] = name;
             if (draft.View.Find(draft.Resource, draft.Namespace, name) is null) return;
         }
@@ -234,11 +244,12 @@ internal static class WriteSteps
     private static void CarryOverMetadata(JsonObject updated, JsonObject existing)
     {
         foreach (var name in (ReadOnlySpan<string>)
-            ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"])
+            ["uid", "deletionTimestamp", "deletionGracePeriodSeconds"])
         {
             if (updated[name] is null && existing[name] is { } value) updated[name] = value.DeepClone();
         }
 
+        if (existing["creationTimestamp"] is not null) updated.Restore("creationTimestamp", existing);
         if (existing["generation"] is { } generation) updated["generation"] = generation.DeepClone();
         else updated.Remove("generation");
         updated.Remove("selfLink");

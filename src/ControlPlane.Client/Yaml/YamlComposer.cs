@@ -54,6 +54,9 @@ internal sealed class YamlComposer
     /// <summary>Whether unquoted scalars other than null stay strings, and unknown tags are rejected.</summary>
     public bool IsUntyped { get; init; }
 
+    /// <summary>If not null, receives conflicting duplicate keys, of which the last then wins.</summary>
+    public ICollection<(string Key, long Line)>? RepeatedKeys { get; init; }
+
     /// <summary>Returns all non-empty documents with their starting lines.</summary>
     public List<(JsonNode Root, long Line)> Compose()
     {
@@ -175,7 +178,13 @@ internal sealed class YamlComposer
             var value = Node(Next(), depth + 1, inner);
             // Templates often repeat a label with the same value.
             if (fields.TryAdd(key, value) || JsonNode.DeepEquals(fields[key], value)) continue;
-            throw Reject(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
+            if (RepeatedKeys is null)
+            {
+                throw Reject(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
+            }
+
+            RepeatedKeys.Add((key, next.Start.Line));
+            fields[key] = value;
         }
 
         // The mapping's own keys take precedence, followed by the merged mappings in order.

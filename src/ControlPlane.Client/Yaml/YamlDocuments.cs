@@ -28,12 +28,20 @@ public static class YamlDocuments
     public static IReadOnlyList<ManifestDocument> ReadUntyped(ReadOnlySpan<byte> utf8, string file) =>
         Read(utf8, file, isUntyped: true);
 
-    private static List<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file, bool isUntyped)
+    /// <summary>Parses a request body, in which the last of a YAML mapping's duplicate keys wins.</summary>
+    /// <param name="repeatedKeys">Receives each key that has replaced another value.</param>
+    /// <inheritdoc cref="Read(ReadOnlySpan{byte}, string)"/>
+    public static IReadOnlyList<ManifestDocument> ReadLenient(
+        ReadOnlySpan<byte> utf8, string file, ISet<(string Key, long Line)> repeatedKeys) =>
+        Read(utf8, file, isUntyped: false, repeatedKeys);
+
+    private static List<ManifestDocument> Read(
+        ReadOnlySpan<byte> utf8, string file, bool isUntyped, ISet<(string, long)>? repeatedKeys = null)
     {
-        if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file, isUntyped);
+        if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file, isUntyped, repeatedKeys);
         try
         {
-            var documents = Read(text, file, isUntyped);
+            var documents = Read(text, file, isUntyped, repeatedKeys);
             if (!documents.Any(document => HasReplacement(document.Root))) return documents;
         }
         catch (ManifestException broken) when (text.Split('\n').Any(HasReplacementOutsideComment))
@@ -44,7 +52,8 @@ public static class YamlDocuments
         throw NotUtf8(text, file, null);
     }
 
-    private static List<ManifestDocument> Read(string text, string file, bool isUntyped)
+    private static List<ManifestDocument> Read(
+        string text, string file, bool isUntyped, ISet<(string, long)>? repeatedKeys = null)
     {
         // Each of several concatenated files may have a byte order mark.
         text = text.TrimStart('\uFEFF').Replace("\n\uFEFF", "\n", StringComparison.Ordinal);
@@ -66,7 +75,7 @@ public static class YamlDocuments
 
         try
         {
-            return ReadYaml(text, file, isUntyped);
+            return ReadYaml(text, file, isUntyped, repeatedKeys);
         }
         catch (ManifestException broken) when (Array.FindIndex(
             text.Split('\n'), line => line.StartsWith("```", StringComparison.Ordinal)) is >= 0 and var at)
@@ -87,7 +96,8 @@ public static class YamlDocuments
     public static string Write(JsonNode? document, bool sortKeys = false) => YamlWriter.Write(document, sortKeys);
 
     // Accepts YAML 1.2 and kubectl's dialect. If both fail, report the error of the parser that got further.
-    private static List<ManifestDocument> ReadYaml(string text, string file, bool isUntyped)
+    private static List<ManifestDocument> ReadYaml(
+        string text, string file, bool isUntyped, ISet<(string, long)>? repeatedKeys)
     {
         try
         {
@@ -106,8 +116,8 @@ public static class YamlDocuments
         }
 
         List<ManifestDocument> Compose(bool isLibYaml) =>
-            new YamlComposer(text, file, isLibYaml) { IsUntyped = isUntyped }.Compose().Select(
-                (found, i) => new ManifestDocument(found.Root, file, found.Line)
+            new YamlComposer(text, file, isLibYaml) { IsUntyped = isUntyped, RepeatedKeys = repeatedKeys }
+                .Compose().Select((found, i) => new ManifestDocument(found.Root, file, found.Line)
                 {
                     Positions = PositionsIn(text, file, isLibYaml, i),
                 }).ToList();

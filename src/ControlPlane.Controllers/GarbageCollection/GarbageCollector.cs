@@ -38,8 +38,9 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         _custom.OnKindSynced(RequeueUndecided);
         _executor = new(context.Client, context.Events, name);
         // Skip Events: they are numerous and are never owners or dependents.
-        var watched = resources.Where(resource => resource.Kind.Kind != "Event" && resource.Verbs.Contains("list")
-            && resource.Verbs.Contains("watch") && resource.Verbs.Contains("delete")).ToList();
+        var watched = resources.Where(resource => resource is not { Custom: null, Kind.Kind: "Event" }
+            && resource.Verbs.Contains("list") && resource.Verbs.Contains("watch")
+            && resource.Verbs.Contains("delete")).ToList();
         foreach (var resource in watched) _informers.Add(resource.Kind, context.Informers.For(resource));
         foreach (var informer in _informers.Values) informer.OnChange(OnObjectChanged);
     }

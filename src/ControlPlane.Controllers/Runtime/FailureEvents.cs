@@ -13,7 +13,7 @@ internal static class FailureEvents
         this EventRecorder events, string controller, ResourceKey key, string uid, Exception error)
     {
         // An event about an Event would fail in the same way, in an infinite loop.
-        if (key.Resource.Kind.Kind == "Event") return;
+        if (key.Resource is { Custom: null, Kind.Kind: "Event" }) return;
         events.Record(controller, new(
             key, uid, null, "Warning", "ReconcileFailed",
             $"{controller} failed to reconcile this object: {error.Message}"));
@@ -30,7 +30,7 @@ internal static class FailureEvents
     public static void RecordWarning(
         this EventRecorder events, string controller, ResourceObject item, string reason, string message)
     {
-        if (item.Resource.Kind.Kind == "Event") return;
+        if (item.Resource is { Custom: null, Kind.Kind: "Event" }) return;
         events.Record(controller, new(item.Key, item.Uid, null, "Warning", reason, message));
     }
 

@@ -8,11 +8,11 @@ namespace ControlPlane.Hosting;
 /// <summary>Adapts the client library's YAML support for the API server (ADR 5).</summary>
 internal sealed class YamlCodec : IYamlCodec
 {
-    public JsonNode? Decode(ReadOnlySpan<byte> utf8)
+    public JsonNode? Decode(ReadOnlySpan<byte> utf8, ISet<(string Key, long Line)> repeatedKeys)
     {
         try
         {
-            return YamlDocuments.Read(utf8, "body").FirstOrDefault()?.Root;
+            return YamlDocuments.ReadLenient(utf8, "body", repeatedKeys).FirstOrDefault()?.Root;
         }
         catch (ManifestException exception)
         {

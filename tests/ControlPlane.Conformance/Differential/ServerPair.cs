@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
@@ -11,6 +12,8 @@ namespace ControlPlane.Conformance.Differential;
 /// <summary>A response of either server.</summary>
 internal sealed record Response(int Code, JsonObject Body)
 {
+    public IReadOnlyList<string> Warnings { get; init; } = [];
+
     public bool IsSuccess => Code is >= 200 and < 300;
 
     public override string ToString() => IsSuccess ? $"{Code}" : $"{Code} {Body.Text("message").Split('\n')[0]}";
@@ -18,7 +21,8 @@ internal sealed record Response(int Code, JsonObject Body)
 
 /// <summary>A <c>controlplane server</c> without nodes and a real kube-apiserver without controllers. They share
 /// certificates, so one client reaches both.</summary>
-internal sealed class ServerPair : IAsyncDisposable
+/// <param name="flags">Further flags that both servers take.</param>
+internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
 {
     public const string Namespace = "differential";
 
@@ -53,16 +57,59 @@ internal sealed class ServerPair : IAsyncDisposable
     /// <summary>Sends the same request to both servers. A PATCH is a merge patch, or a JSON patch if it is a list.
     /// </summary>
     /// <param name="type">Overrides the Content-Type.</param>
-    public async Task<(Response Real, Response Ours)> SendAsync(
+    public Task<(Response Real, Response Ours)> SendAsync(
         HttpMethod method, string path, JsonNode? body, string? type = null, (string, string)[]? headers = null)
     {
-        var json = body?.ToJsonString();
         type ??= method != HttpMethod.Patch ? "application/json"
             : body is JsonArray ? "application/json-patch+json"
             : "application/merge-patch+json";
-        var both = await Task.WhenAll(_ports.Select(port => SendAsync(port, method, path, json, type, headers)));
+        return SendTextAsync(method, path, body?.ToJsonString(), type, headers);
+    }
+
+    public async Task<(Response Real, Response Ours)> SendTextAsync(
+        HttpMethod method, string path, string? body, string type, (string, string)[]? headers = null)
+    {
+        var both = await Task.WhenAll(_ports.Select(port => SendAsync(port, method, path, body, type, headers)));
         return (both[0], both[1]);
     }
+
+    /// <summary>Sends each server its own JSON body, for UIDs and resource versions.</summary>
+    public async Task<(Response Real, Response Ours)> SendEachAsync(
+        HttpMethod method, string path, JsonNode real, JsonNode ours) =>
+        (await SendAsync(_ports[0], method, path, real.ToJsonString(), "application/json"),
+            await SendAsync(_ports[1], method, path, ours.ToJsonString(), "application/json"));
+
+    /// <summary>Asks both servers whom a bearer token authenticates.</summary>
+    public async Task<(Response Real, Response Ours)> ReviewSelfAsync(string token)
+    {
+        var config = KubernetesClientConfiguration.BuildConfigFromConfigFile(_scratch["s/kubeconfig"]);
+        using var client = new Kubernetes(new() { Host = config.Host, SslCaCerts = config.SslCaCerts });
+        var both = await Task.WhenAll(_ports.Select(port => SendAsync(
+            port, HttpMethod.Post, "/apis/authentication.k8s.io/v1/selfsubjectreviews", "{}", "application/json",
+            [("Authorization", $"Bearer {token}")], client)));
+        return (both[0], both[1]);
+    }
+
+    /// <summary>Defines a namespaced kind with the version v1, unless it exists, and returns its path.</summary>
+    public async Task<string> DefineAsync(string group, string kind, string schema)
+    {
+        var plural = $"{kind.ToLowerInvariant()}s";
+        var (real, ours) = await SendAsync(HttpMethod.Post, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+            Seeds.Parse($"{{metadata: {{name: {plural}.{group}}}, spec: {{group: {group}, scope: Namespaced, names: "
+                + $"{{plural: {plural}, kind: {kind}}}, versions: [{{name: v1, served: true, storage: true, "
+                + $"schema: {{openAPIV3Schema: {schema}}}}}]}}}}"));
+        Assert.True(real.Code is 201 or 409 && ours.Code == real.Code, $"{real} there, {ours} here");
+        var path = $"/apis/{group}/v1/namespaces/{Namespace}/{plural}";
+        await Eventually.BecomesAsync(() => SendAsync(HttpMethod.Get, path, null), both => both.Real.IsSuccess,
+            StartTimeout);
+        return path;
+    }
+
+    /// <summary>Starts kube-controller-manager with only its garbage collector. The caller disposes it.</summary>
+    public BinaryProcess StartRealGarbageCollector() => BinaryProcess.Start(
+        KubernetesTools.Require("kube-controller-manager"), _scratch.DirectoryPath, null,
+        [$"--kubeconfig={WriteRealKubeConfig()}", "--controllers=garbage-collector-controller", "--secure-port=0",
+            "--leader-elect=false"]);
 
     public async Task CreateAsync(JsonObject document)
     {
@@ -82,17 +129,17 @@ internal sealed class ServerPair : IAsyncDisposable
     {
         var etcd = await EtcdServer.StartAsync(_scratch["etcd"]);
         _processes.Push(etcd);
-        var ours = BinaryProcess.Start(
-            _scratch.DirectoryPath, $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '));
+        var ours = BinaryProcess.Start(_scratch.DirectoryPath,
+            [.. $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '), .. flags]);
         _processes.Push(ours);
         await ours.WaitForLineAsync("Ready: ", StartTimeout);
-        var real = BinaryProcess.Start(apiServer, _scratch.DirectoryPath, null, $"""
+        var real = BinaryProcess.Start(apiServer, _scratch.DirectoryPath, null, [.. $"""
             --etcd-servers={etcd.Url} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={_ports[0]}
             --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/16 --allow-privileged
             --tls-cert-file=s/pki/server.crt --tls-private-key-file=s/pki/server.key --client-ca-file=s/pki/ca.crt
             --service-account-key-file=s/pki/server.crt --service-account-signing-key-file=s/pki/server.key
             --service-account-issuer=https://kubernetes.default.svc --authorization-mode=RBAC
-            """.Split(' ', '\n'));
+            """.Split(' ', '\n'), .. flags]);
         _processes.Push(real);
         await real.WaitForLineAsync("Serving securely", StartTimeout);
         _client = new(KubernetesClientConfiguration.BuildConfigFromConfigFile(_scratch["s/kubeconfig"]));
@@ -108,13 +155,31 @@ internal sealed class ServerPair : IAsyncDisposable
         await SendAsync(HttpMethod.Delete, "/apis/networking.k8s.io/v1/ingressclasses/controlplane", null);
     }
 
-    private async Task<Response> SendAsync(
-        int port, HttpMethod method, string path, string? json, string type, (string, string)[]? headers = null)
+    private async Task<HttpResponseMessage> SendAsync(HttpClient client, HttpRequestMessage request)
+    {
+        try
+        {
+            return await client.SendAsync(request);
+        }
+        catch (HttpRequestException closed)
+            when (closed.HttpRequestError == HttpRequestError.ResponseEnded && request.RequestUri!.Port == _ports[0])
+        {
+            // kube-apiserver closes the connection when a handler panics, as on some JSON patches.
+            return new(HttpStatusCode.InternalServerError);
+        }
+    }
+
+    private async Task<Response> SendAsync(int port, HttpMethod method, string path, string? json, string type,
+        (string, string)[]? headers = null, Kubernetes? client = null)
     {
         using var request = new HttpRequestMessage(method, $"https://127.0.0.1:{port}{path}");
         foreach (var (name, value) in headers ?? []) request.Headers.Add(name, value);
         if (json is not null) request.Content = new StringContent(json, new MediaTypeHeaderValue(type));
-        using var response = await _client!.HttpClient.SendAsync(request);
-        return new((int)response.StatusCode, JsonNode.Parse(await response.Content.ReadAsStringAsync())!.AsObject());
+        using var response = await SendAsync((client ?? _client!).HttpClient, request);
+        var text = await response.Content.ReadAsStringAsync();
+        return new((int)response.StatusCode, text is ['{', ..] ? JsonNode.Parse(text)!.AsObject() : [])
+        {
+            Warnings = response.Headers.NonValidated.TryGetValues("Warning", out var warnings) ? [.. warnings] : [],
+        };
     }
 }

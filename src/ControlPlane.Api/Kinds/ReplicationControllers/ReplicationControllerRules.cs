@@ -12,6 +12,8 @@ internal sealed class ReplicationControllerRules() : PodSetRules("ReplicationCon
 {
     public override ImmutableArray<string> SelectableFields => ["status.replicas"];
 
+    public override bool LeavesDependents => true;
+
     // The selector and labels default to the template's labels.
     public override void Default(JsonObject document)
     {

@@ -10,6 +10,14 @@ internal sealed class ServiceAccountRules : KindRules
 {
     public override bool IsDeletionAnsweredWithObject => true;
 
+    public override void Default(JsonObject document)
+    {
+        foreach (var secret in document.Items("secrets"))
+        {
+            foreach (var field in secret.Select(member => member.Key).Except(["name"]).ToList()) secret.Remove(field);
+        }
+    }
+
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("secrets"), Cell.Age(document, now)];
 }

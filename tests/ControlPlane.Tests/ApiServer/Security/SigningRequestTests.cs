@@ -26,7 +26,7 @@ public sealed class SigningRequestTests(ServerFixture server) : IClassFixture<Se
             Signer.Sign(RequestFor("ann", "dev", "ops"), ["client auth"], TimeSpan.FromHours(2)));
         var subject = CertificateSubject.Of(certificate.SubjectName);
         Assert.Equal(["ann", "dev", "ops"], subject.Groups.Add(subject.User).Order());
-        Assert.Equal(TimeSpan.FromHours(3), certificate.NotAfter - certificate.NotBefore);
+        Assert.Equal(TimeSpan.FromMinutes(125), certificate.NotAfter - certificate.NotBefore);
         var usages = certificate.Extensions.OfType<X509EnhancedKeyUsageExtension>().Single().EnhancedKeyUsages;
         Assert.Equal("1.3.6.1.5.5.7.3.2", Assert.Single(usages.Cast<Oid>()).Value);
         Assert.False(certificate.Extensions.OfType<X509BasicConstraintsExtension>().Single().CertificateAuthority);
