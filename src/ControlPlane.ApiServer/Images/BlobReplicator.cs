@@ -12,7 +12,8 @@ namespace ControlPlane.ApiServer.Images;
 /// POST makes it fetch one. Thread-safe.
 /// </summary>
 internal sealed class BlobReplicator(
-    BlobStore blobs, IReplicatedStore store, ImageRegistryOptions options, CancellationToken stopping)
+    BlobStore blobs, IReplicatedStore store, ImageRegistryOptions options, TimeProvider time,
+    CancellationToken stopping)
 {
     public const string PeerPath = "/v2/_peer/";
 
@@ -25,8 +26,10 @@ internal sealed class BlobReplicator(
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan CopyTimeout = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan RunLifetime = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentDictionary<BlobId, Lazy<Task<bool>>> _fetches = new();
+    private volatile DownloadRun? _run;
 
     /// <summary>
     /// Fetches a blob unless this server has it. Concurrent calls share one download, which continues if the client
@@ -131,7 +134,16 @@ internal sealed class BlobReplicator(
 
     private async Task<bool> DownloadAsync(BlobId blob)
     {
-        using var http = NewClient(ResponseTimeout);
+        var run = _run;
+        if (run is null || time.GetElapsedTime(run.Started) > RunLifetime)
+        {
+            // Not disposed, because downloads may still use the previous one. Its idle connections close themselves.
+            _run = run = new(NewClient(ResponseTimeout), time.GetTimestamp());
+        }
+
+        var http = run.Client;
+        if (run.Source is { } source && await TryCopyAsync(http, UrlOf(source, blob), blob)) return true;
+        run.Source = null;
         using var done = CancellationTokenSource.CreateLinkedTokenSource(stopping);
 
         // Ask all servers at once, so that one that is down causes no delay.
@@ -147,6 +159,7 @@ internal sealed class BlobReplicator(
             {
                 if (probe.IsCompletedSuccessfully && await probe is { } url && await TryCopyAsync(http, url, blob))
                 {
+                    run.Source = url;
                     return true;
                 }
             }
@@ -179,26 +192,34 @@ internal sealed class BlobReplicator(
         }
     }
 
-    // Includes this server, and possibly servers that were removed.
+    // Includes this server, and those that are not ready.
     private List<Uri> Servers() => store.Latest.Find(Endpoints.Resource, "default", "kubernetes") is not { } record
         ? []
         : [.. from subset in StoredObjects.ToDocument(record).Items("subsets")
-              from address in subset.Items("addresses")
+              from address in subset.Items("addresses").Concat(subset.Items("notReadyAddresses"))
               from port in subset.Items("ports")
               select new UriBuilder("https", address.Text("ip"), (int)(port.Number("port") ?? 443)).Uri];
 
     private static Uri UrlOf(Uri server, BlobId blob) => new(server, $"{PeerPath}{blob.NamespaceUid}/{blob.Digest}");
 
-    // Not shared, so that each operation uses the current certificates.
+    // Short-lived, so that each operation uses the current certificates.
     private HttpClient NewClient(TimeSpan timeout)
     {
         var handler = new SocketsHttpHandler
         {
             ConnectTimeout = ResponseTimeout,
+            PooledConnectionIdleTimeout = RunLifetime,
             UseProxy = false,
             AllowAutoRedirect = false,
             SslOptions = options.PeerTls(),
         };
         return new(handler) { Timeout = timeout };
+    }
+
+    /// <summary>Shared by consecutive downloads, so that a catch-up needs no TLS handshakes for each blob.</summary>
+    private sealed record DownloadRun(HttpClient Client, long Started)
+    {
+        /// <summary>A URL of the server that had the last blob, or null.</summary>
+        public Uri? Source { get; set; }
     }
 }

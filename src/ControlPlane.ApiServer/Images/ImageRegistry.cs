@@ -33,7 +33,7 @@ public sealed class ImageRegistry
     {
         (_context, _logger) = (pipeline.Context, logger);
         _blobs = new(options, _context.Time);
-        _replicator = new(_blobs, _context.Store, options, stopping);
+        _replicator = new(_blobs, _context.Store, options, _context.Time, stopping);
         _tags = new(_context, new InProcessClient(pipeline));
         _uploads = new(_blobs, _replicator, _context.Time);
         Sync = new(_blobs, _replicator, _tags, _context.Store, logger);

@@ -41,7 +41,8 @@ internal static class ClusterChecks
             if (state != "reachable")
             {
                 yield return new(Quorum, true, $"server {name} is {state}", "start it and open "
-                    + $"{member.Text("peerAddress")} to the other servers, or run: controlplane member remove {name}");
+                    + $"{member.Text("peerAddress")} to the other servers; if it missed a CA rotation, copy "
+                    + $"pki/keyring.json and the encryption keys to it; or run: controlplane member remove {name}");
             }
 
             if (member.Flag("diskFull") == true)

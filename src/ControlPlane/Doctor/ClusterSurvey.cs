@@ -33,7 +33,7 @@ internal sealed record ClusterSurvey(
         var endpoints = await GetAsync("/api/v1/namespaces/default/endpoints/kubernetes?resourceVersion=0");
         var published =
             from subset in endpoints.Items("subsets")
-            from address in subset.Items("addresses")
+            from address in subset.Items("addresses").Concat(subset.Items("notReadyAddresses"))
             from port in subset.Items("ports")
             where !IPAddress.TryParse(address.Text("ip"), out var ip) || ip.GetAddressBytes().Any(part => part != 0)
             select new UriBuilder(api.CurrentServer.Scheme, address.Text("ip"), (int)(port.Number("port") ?? 443)).Uri;
