@@ -62,7 +62,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     {
         var finalizers = claim.Metadata.Finalizers ?? [];
         if (!finalizers.Contains(PersistentVolumeClaim.ProtectionFinalizer)) return;
-        if (PodsOf(claim, world).Any(pod => pod.IsBound)) return;
+        if (PodsOf(claim, world).Any(pod => pod.IsBound && !IsStoppedOwner(pod, claim))) return;
         if (claim.Spec.VolumeName is { Length: > 0 } name && world.Get<PersistentVolume>(null, name) is { } volume
             && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid)
         {
@@ -74,6 +74,11 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         plan.Patch(
             claim, Metadata("finalizers", ToJsonArray(finalizers.Remove(PersistentVolumeClaim.ProtectionFinalizer))));
     }
+
+    // In a foreground deletion, a pod whose containers have stopped waits for its ephemeral volume's claim.
+    private static bool IsStoppedOwner(Pod pod, PersistentVolumeClaim claim) =>
+        pod.Metadata is { IsBeingDeleted: true, DeletionGracePeriodSeconds: 0 }
+        && claim.Metadata.OwnerReferences?.Any(owner => owner.Uid == pod.Metadata.Uid) == true;
 
     /// <summary>
     /// Completes the binding of a claim that names its volume, by setting the volume's <c>claimRef</c>.
