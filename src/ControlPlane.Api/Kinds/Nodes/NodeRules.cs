@@ -57,6 +57,23 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         }
     }
 
+    // The allocatable amount of an extended resource follows its capacity, unless the same write sets both.
+    public override void PrepareForUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
+    {
+        base.PrepareForUpdate(updated, existing, subresource, context);
+        if (subresource != "status" || updated.Object("status", "allocatable") is not { } allocatable) return;
+        var (capacity, before) = (updated.Object("status", "capacity") ?? [], existing.Object("status"));
+        foreach (var name in capacity.Concat(before.Object("capacity") ?? []).Select(one => one.Key).Distinct())
+        {
+            if (name.Contains('/') && allocatable.Text(name) == before.Text("allocatable", name)
+                && (capacity.Text(name) != before.Text("capacity", name) || allocatable[name] is null))
+            {
+                allocatable.Restore(name, capacity);
+            }
+        }
+    }
+
     internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var seen = new HashSet<(string?, string?)>();
