@@ -15,10 +15,17 @@ public sealed class NodeTable
     private const long Absent = long.MinValue / 4;
 
     /// <summary>
-    /// The name prefix of host port columns, such as <c>hostPort/TCP/80</c>. Every node implicitly has one of each.
+    /// The name prefix of host port columns, such as <c>hostPort/TCP/80</c>. Every node implicitly has all of them.
     /// Resource names have at most one slash, so they cannot collide with these.
     /// </summary>
     public const string HostPortPrefix = "hostPort/";
+
+    /// <summary>
+    /// A node's amount of each host port. A pod that binds all addresses requests all of it. A pod that binds one
+    /// address requests 1, and also the column of that address, such as <c>hostPort/TCP/80@10.0.0.1</c>, of which a
+    /// node has 1.
+    /// </summary>
+    public const int AddressesPerPort = 256;
 
     /// <summary>The column that counts the ports of the dynamic range, which is the same on every node.</summary>
     public const string DynamicPortsName = HostPortPrefix + "any/dynamic";
@@ -102,7 +109,8 @@ public sealed class NodeTable
         _resourceNames.Add(name);
         var isHostPort = name.StartsWith(HostPortPrefix, StringComparison.Ordinal);
         _isHostPort.Add(isHostPort);
-        var ports = name == DynamicPortsName ? DynamicPortCount : isHostPort ? 1 : 0;
+        var ports = name == DynamicPortsName ? DynamicPortCount
+            : !isHostPort ? 0 : name.Contains('@') ? 1 : AddressesPerPort;
         _allocatableMax.Add(ports);
         _totals.Add(0);
         _free = [.. _free, new(0, isScaled: !isHostPort)];

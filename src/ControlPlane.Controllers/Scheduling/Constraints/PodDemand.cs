@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Scheduler.Columns;
@@ -24,8 +25,14 @@ internal static class PodDemand
         running[Pods] = 1;
         foreach (var port in HostPortsOf(spec))
         {
-            // The host IP is ignored, so pods that bind the same port on different addresses also conflict.
-            var isNew = running.TryAdd($"{NodeTable.HostPortPrefix}{port.Protocol ?? "TCP"}/{port.HostPort}", 1);
+            var name = $"{NodeTable.HostPortPrefix}{port.Protocol ?? "TCP"}/{port.HostPort}";
+            var isNew = running.TryAdd(name, 0);
+            if (AddressOf(port) is not { } address) running[name] = NodeTable.AddressesPerPort;
+            else if (running.TryAdd($"{name}@{address}", 1) && running[name] < NodeTable.AddressesPerPort)
+            {
+                running[name]++;
+            }
+
             if (!isNew || !DynamicPorts.Contains(port.HostPort!.Value)) continue;
             running[NodeTable.DynamicPortsName] =
                 Math.Min(running.GetValueOrDefault(NodeTable.DynamicPortsName) + 1, DynamicPorts.Count);
@@ -56,6 +63,10 @@ internal static class PodDemand
             || name.StartsWith("hugepages-", StringComparison.Ordinal);
         return areBytes ? Quantity.FromBytes(bounded) : Quantity.FromValue(bounded);
     }
+
+    // Null for all addresses, which is also how an agent forwards a port whose hostIP is not an address.
+    private static IPAddress? AddressOf(ContainerPort port) => IPAddress.TryParse(port.HostIP, out var address)
+        && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any) ? address : null;
 
     // The containers' GPU fractions share one GPU. If they total more than one, round up to whole GPUs.
     private static void AddGpuFractions(SortedDictionary<string, long> running)

@@ -214,6 +214,24 @@ public sealed class ClusterStateTests
         Assert.True(_state.Nodes.AvailabilityVersion > capacity);
     }
 
+    [Theory]
+    [InlineData("127.0.0.1", "10.0.0.1", true)]
+    [InlineData("10.0.0.1", "10.0.0.1", false)]
+    [InlineData("10.0.0.1", "", false)]
+    [InlineData("", "10.0.0.1", false)]
+    [InlineData("0.0.0.0", "10.0.0.1", false)]
+    public void Pods_share_a_host_port_only_on_different_addresses(string first, string second, bool isShared)
+    {
+        const string Web = "{'containers':[{'ports':[{'hostPort':80,'hostIP':'ADDRESS'}]}]}";
+        Add(Given.Node("n"));
+        var holder = Add(Given.Pod("a", Web.Replace("ADDRESS", first)));
+        Assert.Single(PlaceAll());
+        Add(Given.Pod("b", Web.Replace("ADDRESS", second)));
+        Assert.Equal(isShared, PlaceAll().Any());
+        _state.Apply(Given.Deleted(holder));
+        Assert.Equal(!isShared, PlaceAll().Any());
+    }
+
     [Fact]
     public void A_host_port_is_allocated_once_per_node()
     {

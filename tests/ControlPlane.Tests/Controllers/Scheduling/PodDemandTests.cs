@@ -33,7 +33,11 @@ public sealed class PodDemandTests
         "{'resources':{'requests':{'cpu':'-100'}},'containers':[{}]}", "pods=1")]
     [InlineData("host ports, of containers and of sidecars, once each",
         "{'containers':[{'ports':[{'containerPort':1,'hostPort':80},{'containerPort':2,'hostPort':80,'protocol':'UDP'},{'containerPort':3}]},{'ports':[{'hostPort':80,'hostIP':'127.0.0.1'}]}],'initContainers':[{'restartPolicy':'Always','ports':[{'hostPort':81}]},{'ports':[{'hostPort':82}]}]}",
-        "hostPort/TCP/80=1 hostPort/TCP/81=1 hostPort/UDP/80=1 pods=1")]
+        "hostPort/TCP/80=256 hostPort/TCP/80@127.0.0.1=1 hostPort/TCP/81=256 hostPort/UDP/80=256 pods=1")]
+    [InlineData("a port on two addresses is one dynamic port",
+        "{'containers':[{'ports':[{'hostPort':19000,'hostIP':'10.0.0.1'},{'hostPort':19000,'hostIP':'10.0.0.2'}]}]}",
+        "hostPort/TCP/19000=2 hostPort/TCP/19000@10.0.0.1=1 hostPort/TCP/19000@10.0.0.2=1 "
+        + "hostPort/any/dynamic=1 pods=1")]
     [InlineData("parts of a GPU are of one, for all containers together",
         "{'containers':[{'resources':{'limits':{'controlplane.dev/gpu-milli':'300'}}},{'resources':{'limits':{'controlplane.dev/gpu-milli':'200'}}}]}",
         "nvidia.com/gpu=500 pods=1")]

@@ -13,7 +13,7 @@ internal sealed class RandomCluster
     private const int PrioritiesMax = 3;
 
     // Pods with this host port conflict with each other.
-    private const string Port = NodeTable.HostPortPrefix + "TCP/80";
+    private const string Port = NodeTable.HostPortPrefix + "TCP/80@10.0.0.1";
 
     private readonly NodeTable _table = new();
     private readonly QueueTree _tree;

@@ -182,7 +182,7 @@ public sealed class RoundTests
         table.Set(Node("into-the-hole"), Capacity(1000, 10, 10));
         // Grow beyond the columns' size at the time the port was first used.
         for (var node = 70; node < 300; node++) table.Set(Node($"n{node}"), Capacity(1000, 10, 10));
-        var web = new PodClass([new(port, 1), new(Pods, 1)], PlacementConstraints.None, true);
+        var web = new PodClass([new(port, NodeTable.AddressesPerPort), new(Pods, 1)], PlacementConstraints.None, true);
         var placements = new int[301];
         Place(table, Enumerable.Repeat(web, 301).ToArray(), placements);
         Assert.Equal([.. Enumerable.Range(0, 300)], placements.Take(300).Order());
