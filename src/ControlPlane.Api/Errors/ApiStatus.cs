@@ -18,6 +18,14 @@ public sealed record ApiStatus(int Code, string Reason, string Message, ApiStatu
         && causes.All(cause => cause.Message.Contains("immutable", StringComparison.Ordinal)
             || cause.Message.Contains("may not change", StringComparison.Ordinal));
 
+    /// <summary>Whether the request was rejected because its namespace is terminating or does not exist.</summary>
+    public bool IsNamespaceGone => (Code, Details) switch
+    {
+        (404, { Kind: "namespaces", Group: null or "" }) => true,
+        (403, { Causes: { IsDefault: false } causes }) => causes.Any(cause => cause.Reason == "NamespaceTerminating"),
+        _ => false,
+    };
+
     /// <summary>
     /// Returns the status as <c>{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure",…}</c>.
     /// </summary>

@@ -89,7 +89,8 @@ public sealed partial class EventRecorder(
         }
         catch (ApiException rejection)
         {
-            // For example, the namespace is terminating, in which case its events are deleted anyway.
+            // The events of a namespace are deleted with it anyway.
+            if (rejection.Status.IsNamespaceGone) return;
             LogEventRejected(logger, series.Reason, series.Name, rejection.Status.Message);
         }
         catch (Exception error) when (

@@ -247,7 +247,9 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
 
     private void OnRejected(ObjectName key, PlanOutcome.Rejected rejected, TimeSpan delay, bool couldCreate)
     {
-        ReportRejection(key, rejected, delay);
+        // An object that is being deleted with its namespace is expected to lose its right to create.
+        var isExpected = rejected.Status.IsNamespaceGone && rejected.Subject.Namespace == key.Namespace;
+        if (!isExpected) ReportRejection(key, rejected, delay);
         if (!rejected.IsCreate) return;
         _heldCreates[key] = new(Context.Time.GetUtcNow() + delay, rejected.Status.Message);
         // Requeue immediately so that the rest of the plan runs without creates. Do so only once: a reconciler that
