@@ -92,7 +92,8 @@ public sealed class AgentHost : IAsyncDisposable
         _status = new(options.Client,
             _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf,
             Math.Clamp(_nodes.Length, PodReports.CountMax, 16 * PodReports.CountMax), options.Logger, options.Random);
-        _probes = _hostRuntime is null ? null : new(new ProcessProber(_hostRuntime.Access, options.Time), options.Time);
+        _probes = _hostRuntime is null ? null
+            : new(new ProcessProber(_hostRuntime.Access, options.Time, _journal), options.Time);
         var admitter = isSimulated ? null : new PodAdmitter(options.Client, _nodes[0].Name);
         _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes, admitter);
         _recovered = new(_runner, _nodes[0].Name, sources.CachedVolume, options.Time, options.Logger);

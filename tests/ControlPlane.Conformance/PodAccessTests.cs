@@ -137,7 +137,9 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
         Assert.Equal("upgraded", Encoding.UTF8.GetString(Assert.Single(await ReadAllAsync(socket))));
 
         Assert.Equal("ok", await _http.GetStringAsync($"{node}/proxy/healthz"));
-        Assert.Contains($"\"name\":\"{_name}\"", await _http.GetStringAsync($"{node}/proxy/stats/summary"));
+        var summary = await _http.GetStringAsync($"{node}/proxy/stats/summary");
+        Assert.Contains($"\"name\":\"{_name}\"", summary);
+        Assert.Matches("\"usageBytes\":[1-9].*\"rssBytes\":[1-9]", summary);
         Assert.Matches("\nnode_cpu_usage_seconds_total [1-9]",
             await _http.GetStringAsync($"{node}/proxy/metrics/resource"));
         Assert.Matches($"set_bytes{{container=\"c\",image=\"i\",namespace=\"default\",pod=\"{_name}\"}} [1-9]",

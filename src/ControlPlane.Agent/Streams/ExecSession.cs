@@ -149,6 +149,7 @@ internal sealed class ExecSession(WebSocket socket, TimeProvider time)
                 }
 
                 isNew = part.EndOfMessage;
+                if (channel == PodSession.End) process.Detach?.Invoke();
                 if (process.Stdin is null) continue;
                 if (channel == PodSession.Input) await process.Stdin.WriteAsync(content, closing.Token);
                 else if (channel == PodSession.End && !process.HasTerminal) process.Stdin.Dispose();

@@ -67,7 +67,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
     /// <summary>Returns a container's bind mounts, parents before children.</summary>
     /// <param name="paths">The host path of each of <see cref="VolumesOf"/>, by volume name.</param>
     /// <param name="variables">The variables for <c>subPathExpr</c>.</param>
-    /// <exception cref="ConfigurationMissingException">A <c>subPathExpr</c> expands to an invalid path.</exception>
+    /// <exception cref="ConfigurationMissingException">A subpath is invalid or contains a symlink.</exception>
     /// <exception cref="CannotRunException">A mount is not possible on this node.</exception>
     public List<BindMount> Bind(
         Container container, IReadOnlyDictionary<string, string> paths, IReadOnlyDictionary<string, string> variables)
@@ -180,7 +180,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
         for (var part = source; part != volume; part = Path.GetDirectoryName(part)!)
         {
             if (new FileInfo(part).LinkTarget is null) continue;
-            throw new CannotRunException($"volume mount {mount.Target}: subPath {subPath} contains a "
+            throw new ConfigurationMissingException($"volume mount {mount.Target}: subPath {subPath} contains a "
                 + "symbolic link, which could escape the volume; use the link's target instead");
         }
 

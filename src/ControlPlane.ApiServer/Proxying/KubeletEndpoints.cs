@@ -93,7 +93,16 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
             var cpu = new JsonObject { ["time"] = now, ["usageNanoCores"] = nanoCores };
             if (parts.CpuSeconds() is { } seconds) cpu["usageCoreNanoSeconds"] = (long)(seconds * 1e9);
             stats["cpu"] = cpu;
-            stats["memory"] = new JsonObject { ["time"] = now, ["workingSetBytes"] = parts.MemoryBytes() };
+
+            // Agents measure only the working set, which approximates the other two. Go clients dereference all three.
+            var bytes = parts.MemoryBytes();
+            stats["memory"] = new JsonObject
+            {
+                ["time"] = now,
+                ["usageBytes"] = bytes,
+                ["workingSetBytes"] = bytes,
+                ["rssBytes"] = bytes,
+            };
             return stats;
         }
     }

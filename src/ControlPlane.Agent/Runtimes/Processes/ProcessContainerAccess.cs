@@ -19,6 +19,9 @@ internal sealed class ProcessContainerAccess(ProcessRuntime runtime, TimeProvide
     // The log polling interval for attach, which bounds the echo latency of a keystroke.
     private static readonly TimeSpan EchoInterval = TimeSpan.FromMilliseconds(15);
 
+    // How long a client whose input has ended still receives output, so that it sees the response to that input.
+    private static readonly TimeSpan DetachDelay = TimeSpan.FromMilliseconds(500);
+
     public IPAddress AddressOf(Pod pod) => runtime.NetworkOf(pod)?.Address ?? IPAddress.Loopback;
 
     public bool IsMounting(Pod pod, int container, int attempt) => runtime.MainPidOf(pod, container, attempt) is null
@@ -92,11 +95,19 @@ internal sealed class ProcessContainerAccess(ProcessRuntime runtime, TimeProvide
         var (reader, writer) = DescriptorStream.Pipe();
         var output = new DescriptorStream(reader);
         var client = output.Handle;
+        Task? detaching = null;
 
         // With stdinOnce, replay the log from the start, so that the only client also sees the prompt.
         var ended = FollowLogAsync(log, specification.StdinOnce == true ? 0 : log.Length, new(writer),
-            () => client.IsClosed || runtime.ShimPidOf(pod, container, attempt) is null);
-        return new(input, output, null, specification.Tty == true, ended, output.Dispose);
+            () => client.IsClosed || runtime.ShimPidOf(pod, container, attempt) is null,
+            () => detaching is { IsCompleted: true });
+
+        // A container that sees the end of the input is followed until it exits. Any other would never exit.
+        var seesEnd = specification is { StdinOnce: true, Tty: not true };
+        return new(input, output, null, specification.Tty == true, ended, output.Dispose)
+        {
+            Detach = hasInput && !seesEnd ? () => detaching ??= Task.Delay(DetachDelay, time) : null,
+        };
     }
 
     public Task<Socket> ConnectAsync(Pod pod, int port, CancellationToken cancellationToken) =>
@@ -104,15 +115,19 @@ internal sealed class ProcessContainerAccess(ProcessRuntime runtime, TimeProvide
 
     /// <summary>Follows a log from an offset and writes it to the output, then disposes both.</summary>
     /// <returns>Always 0. Clients read the container's exit code from the pod status.</returns>
-    private async Task<int> FollowLogAsync(LogSource log, long offset, DescriptorStream output, Func<bool> isOver)
+    private async Task<int> FollowLogAsync(
+        LogSource log, long offset, DescriptorStream output, Func<bool> isOver, Func<bool> isDetached)
     {
         using (log)
         using (output)
         {
             var buffer = new byte[SyscallScript.BufferBytes];
+            long? end = null;
             while (true)
             {
-                var wasOver = isOver();
+                if (isDetached()) end ??= log.Length;
+                if (offset >= end) return 0;
+                var wasOver = isOver() || end is not null;
                 offset = Math.Max(offset, log.Floor);
                 var count = log.Read(offset, buffer);
                 offset += count;

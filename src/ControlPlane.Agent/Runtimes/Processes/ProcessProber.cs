@@ -16,7 +16,8 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 /// if it uses the host's network, unless they specify a host. Commands run with the container's environment, working
 /// directory and file system.
 /// </summary>
-internal sealed class ProcessProber(IContainerAccess access, TimeProvider time) : IProber
+internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, IPodEventRecorder? events = null)
+    : IProber
 {
     // The output retained for the event message. The rest is read and discarded.
     private const int OutputSizeMaxBytes = 4096;
@@ -88,6 +89,12 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time) 
     {
         var code = await HttpProbe.GetAsync(http, HostOf(pod, http.Host),
             PortOf(pod.Spec.ContainerAt(container), http.Port), HttpProbe.ProbeUserAgent, cancellationToken);
+        if (code is >= 300 and < 400)
+        {
+            events?.RecordEvent(pod, container, "Warning", "ProbeWarning", string.Create(CultureInfo.InvariantCulture,
+                $"Probe terminated redirects: status {code} counts as success; probe a path that responds itself"));
+        }
+
         return code is >= 200 and < 400
             ? null : string.Create(CultureInfo.InvariantCulture, $"HTTP probe failed with statuscode: {code}");
     }

@@ -84,7 +84,7 @@ internal sealed class ProcessRuntime : IHostRuntime
             var wanted = pod.Spec.RuntimeClassName;
             if (RuntimeClassAdmission.HandlerOf(pod.Metadata, wanted) is not ("" or "runc" or "crun"))
             {
-                throw new CannotRunException($"spec.runtimeClassName is \"{wanted}\", and this agent has no such "
+                throw new PodSandboxException($"spec.runtimeClassName is \"{wanted}\", and this agent has no such "
                     + "runtime: use a nodeSelector to pick a node with --runtime oci, or remove the field");
             }
 

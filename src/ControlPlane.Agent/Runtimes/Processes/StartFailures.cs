@@ -11,6 +11,7 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 internal static class StartFailures
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan SandboxRetryInterval = TimeSpan.FromMinutes(1);
 
     // A claim is bound once its first pod is scheduled, which is just after the agent sees the pod.
     private static readonly TimeSpan VolumeRetryInterval = TimeSpan.FromMilliseconds(200);
@@ -25,6 +26,8 @@ internal static class StartFailures
             CannotRunException cannotRun => Final(cannotRun.Reason),
             ConfigurationMissingException => Retry("CreateContainerConfigError", RetryInterval),
             VolumeMountException => Retry("ContainerCreating", RetryInterval) with { EventReason = "FailedMount" },
+            PodSandboxException =>
+                Retry("ContainerCreating", SandboxRetryInterval) with { EventReason = "FailedCreatePodSandBox" },
             VolumePendingException => Retry("ContainerCreating", VolumeRetryInterval),
             ContainerStartException or IOException or UnauthorizedAccessException or SpawnException
                 or SourceUnavailableException => Retry("CreateContainerError", RetryInterval),

@@ -140,13 +140,19 @@ public sealed class ContainerPodTests : IAsyncLifetime
         Assert.Matches("CapEff:\t0+1000\nNoNewPrivs:\t1\n.*\n0 7\n.*Read-only file system\n", agent.Log("strict"));
         await agent.UntilAsync("mighty", "Succeeded");
         Assert.All(Directory.GetFiles("/dev"), device => Assert.Contains(device[5..], agent.Log("mighty")));
-        Assert.Contains("has no such runtime", (await agent.UntilAsync("walled", "Failed")).ToJsonString());
+        var walled = await agent.UntilAsync(
+            "walled", status => status.ToJsonString().Contains("has no such runtime"), "an unknown handler");
+        Assert.Equal("Pending", (string?)walled["phase"]);
         await agent.UntilAsync("shared", "Succeeded");
         Assert.Equal("102 9\n9\n", agent.Log("shared"));
         await agent.UntilAsync("folder", "Succeeded");
         Assert.StartsWith("own\n/part tmpfs", agent.Log("folder"));
-        var link = await agent.UntilAsync("link", "Failed");
-        Assert.Contains("contains a symbolic link", (string?)State(link)["terminated"]!["message"]);
+        var link = await agent.UntilAsync(
+            "link", status => status.ToJsonString().Contains("contains a symbolic link"), "a rejected subPath");
+        Assert.Equal("CreateContainerConfigError", (string?)State(link)["waiting"]!["reason"]);
+        var linkDirectory = $"{agent.Data}/pods/{agent.Pod("link")!["metadata"]!["uid"]}";
+        agent.Api.DeletePod("link", 0);
+        await UntilAsync(() => !Directory.Exists(linkDirectory), () => $"{linkDirectory} is removed");
         Assert.DoesNotContain(agent.Data, File.ReadAllText("/proc/mounts"));
     }
 
