@@ -34,7 +34,14 @@ internal static class LegacyProxy
             }
         }
 
-        for (var started = time.GetTimestamp(); isDenied && time.GetElapsedTime(started) < ExitTimeout;)
+        return isDenied ? await ListenOnceFreeAsync(address, reportReady, time, cancellationToken) : null;
+    }
+
+    /// <summary>Reports readiness, and listens once the other proxy has closed the port. Null on failure.</summary>
+    public static async Task<Socket?> ListenOnceFreeAsync(
+        IPEndPoint address, Action reportReady, TimeProvider time, CancellationToken cancellationToken)
+    {
+        for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ExitTimeout;)
         {
             try
             {

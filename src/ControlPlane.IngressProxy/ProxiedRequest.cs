@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -22,7 +23,7 @@ internal sealed class ProxiedRequest
         // Kestrel's values decide the route and the end of the body, so the pod must get those.
         Headers.RemoveHopByHop();
         Headers.RemoveAll(line => HeaderList.Same(line.Name, "Host") || HeaderList.Same(line.Name, "Content-Length"));
-        Headers.Insert(0, ("Host", request.Headers.Host.ToString()));
+        Headers.Insert(0, ("Host", HostOf(context)));
         if (request.ContentLength is { } length)
         {
             Headers.Add(("Content-Length", length.ToString(CultureInfo.InvariantCulture)));
@@ -70,6 +71,11 @@ internal sealed class ProxiedRequest
 
         return context.Features.Get<IHttpRequestFeature>()!.RawTarget;
     }
+
+    // HTTP/1.0 clients, such as a balancer's health check, may send none. Servers reject an empty one in HTTP/1.1.
+    private static string HostOf(HttpContext context) =>
+        context.Request.Headers.Host.ToString() is not "" and var host ? host
+            : new IPEndPoint(context.Connection.LocalIpAddress!, context.Connection.LocalPort).ToString();
 
     private static string OriginFormOf(string target)
     {

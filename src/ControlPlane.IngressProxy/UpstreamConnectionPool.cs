@@ -37,13 +37,16 @@ internal sealed class UpstreamConnectionPool : IDisposable
             lock (_lock)
             {
                 if (_idle.GetValueOrDefault(endpoint) is not [.., var last] idle) return null;
-                if (!canBeReplayed && IdleTimeOf(last) > SafeIdleTime) return null;
                 connection = last;
                 idle.RemoveAt(idle.Count - 1);
             }
 
-            if (connection.IsQuiet) return connection;
+            var isTooOld = !canBeReplayed && IdleTimeOf(connection) > SafeIdleTime;
+            if (!isTooOld && connection.IsQuiet) return connection;
+
+            // The new connection replaces it. A pod with a worker for each connection may have no other worker.
             connection.Dispose();
+            if (isTooOld) return null;
         }
     }
 

@@ -49,6 +49,13 @@ public sealed class TransparencyTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_request_without_a_host_gets_the_proxys_address()
+    {
+        var (_, _, head) = await _proxy.ForwardAsync("OPTIONS / HTTP/1.0\r\n\r\n");
+        Assert.StartsWith($"OPTIONS / HTTP/1.1\r\nHost: {_proxy.Listener.Address}\r\n", head);
+    }
+
+    [Fact]
     public async Task Pipelined_requests_keep_their_bodies_even_if_those_look_like_requests()
     {
         const string Body = "GET /\u00e9 HTTP/1.1\r\n\r\n";
@@ -81,6 +88,23 @@ public sealed class TransparencyTests : IAsyncDisposable
         await second.ReadHeadAsync();
         await second.SendAsync(Ok);
         Assert.StartsWith("HTTP/1.1 200 OK", await client.ReadHeadAsync());
+    }
+
+    [Fact]
+    public async Task An_idle_connection_that_is_too_old_for_a_POST_does_not_occupy_the_pod()
+    {
+        var time = new FakeTimeProvider();
+        await using var proxy = new RawProxy(time);
+        var (client, pod, _) = await proxy.ForwardAsync($"{Get}\r\n");
+        await pod.SendAsync(Ok);
+        await client.ReadUntilAsync("\r\n\r\nok");
+
+        // The proxy reads the next request of a connection only after it has pooled the pod's.
+        await client.SendAsync("GET /\u007f HTTP/1.1\r\nHost: a.test\r\n\r\n");
+        Assert.StartsWith("HTTP/1.1 400", await client.ReadHeadAsync());
+        time.Advance(TimeSpan.FromSeconds(2));
+        await proxy.ForwardAsync($"{Post}Content-Length: 0\r\n\r\n");
+        Assert.Equal("", await pod.ReadAsync());
     }
 
     [Theory]
@@ -258,6 +282,24 @@ public sealed class TransparencyTests : IAsyncDisposable
         client.Dispose();
         await _proxy.Listener.DisposeAsync();
         Assert.Null(new PortGuard(TimeProvider.System).Check(_proxy.Listener.Address, SocketType.Stream));
+    }
+
+    [Fact]
+    public async Task A_successor_that_cannot_copy_the_socket_is_ready_first_and_listens_once_the_port_is_free()
+    {
+        var (client, pod, _) = await _proxy.ForwardAsync($"{Get}\r\n");
+        var (address, isReady) = (_proxy.Listener.Address, false);
+        var listening = LegacyProxy.ListenOnceFreeAsync(address, () => isReady = true, TimeProvider.System, Token);
+        Assert.True(isReady);
+        Assert.False(listening.IsCompleted);
+
+        // The old proxy's open request does not keep the port.
+        var drained = _proxy.Listener.DrainAsync();
+        using var socket = await listening;
+        Assert.Equal(address, socket?.LocalEndPoint);
+        await pod.SendAsync(Ok);
+        Assert.EndsWith("\r\n\r\nok", await client.ReadAsync());
+        await drained;
     }
 
     [Fact]
