@@ -79,6 +79,7 @@ internal static class ReservedNames
         // A plug-in that runs outside the servers creates its own key.
         new(Secret.Resource, "plugin-key.*", "the key of a plug-in's call results", ReservedFor.Creator),
         new(Lease.Resource, "mesos-leader", "the address to which Mesos frameworks are redirected"),
+        new(Lease.Resource, "ingress-claims.*", "the hosts that a namespace serves"),
     ];
 
     /// <summary>Returns the record that a request's object is, before or after the write, or null.</summary>

@@ -50,6 +50,9 @@ public sealed class ReservedNameTests
             var name = row.Name.Replace("*", "a").Replace("HASH", UserRecords.IdOf("ann"));
             var key = new ResourceKey(row.Resource, "kube-system", name);
             var isOwn = row.Writer == ReservedFor.Creator;
+
+            // An update of a Lease waits for the batching window of the previous one.
+            api.Time.Advance(TimeSpan.FromSeconds(1));
             if (!isOwn) await RejectedAsync(403, api.CreateAsync(row.Resource, name, InSystem, AsAlice));
             await api.CreateAsync(row.Resource, name, InSystem, isOwn ? AsAlice : null);
             await RejectedAsync(403, api.PatchAsync(key, "metadata: {finalizers: [a.test/b]}", AsAlice));

@@ -24,6 +24,8 @@ internal sealed class TestPipeline(AdmissionPlugin? plugin) : IAsyncDisposable
         new LocalStore(), KindTable.Served, new FakeTimeProvider(), new TestApi.SequentialIds(), new(),
         NullLogger.Instance, plugin);
 
+    public FakeTimeProvider Time => (FakeTimeProvider)Pipeline.Context.Time;
+
     /// <param name="plugin">Appended to the admission chain.</param>
     public static async Task<TestPipeline> StartAsync(AdmissionPlugin? plugin = null)
     {
