@@ -168,6 +168,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
                 identities, aggregator, metrics, images, stopping.Token);
+            app.Use(new HeaderBudget().InvokeAsync);
             app.UseWebSockets(
                 new WebSocketOptions
                 {

@@ -1,0 +1,29 @@
+using ControlPlane.ApiServer.Limits;
+using Microsoft.AspNetCore.Http;
+
+namespace ControlPlane.Tests.ApiServer.Limits;
+
+public sealed class HeaderBudgetTests
+{
+    [Fact]
+    public async Task Open_requests_with_large_headers_share_a_budget_that_small_ones_do_not_need()
+    {
+        var (budget, responded) = (new HeaderBudget(), new TaskCompletionSource());
+        var line = new string('a', 4000);
+        async Task<int> SendAsync(int lineCount)
+        {
+            var http = new DefaultHttpContext();
+            http.Request.Headers["X-Repeated"] = Enumerable.Repeat(line, lineCount).ToArray();
+            await budget.InvokeAsync(http, _ => responded.Task);
+            if (lineCount > 8) Assert.Empty(http.Request.Headers);
+            return http.Response.StatusCode;
+        }
+
+        var large = Enumerable.Range(0, 100).Select(_ => SendAsync(250)).ToList();
+        var small = SendAsync(8);
+        responded.SetResult();
+        Assert.Equal(200, await small);
+        Assert.Equal(Enumerable.Repeat(200, 69).Concat(Enumerable.Repeat(429, 31)), await Task.WhenAll(large));
+        Assert.Equal(200, await SendAsync(250));
+    }
+}
