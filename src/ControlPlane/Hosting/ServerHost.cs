@@ -1,5 +1,8 @@
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Images;
@@ -139,6 +142,11 @@ internal sealed class ServerHost : IAsyncDisposable
                 }
 
                 await server.WaitUntilReadyAsync(log, cancellationToken);
+
+                // Pods verify the cluster IP, and a server that has joined or was restored may lack the range's flag.
+                var ranges = api.FindLocally(
+                    new(ConfigMap.Resource, ClusterRanges.ConfigMapNamespace, ClusterRanges.ConfigMapName));
+                if (ranges is not null) identity.AddHost(ClusterRanges.Read(ranges.Object("data")).ApiAddress);
                 if (settings.DashboardListen is { } listen)
                 {
                     server._dashboard =

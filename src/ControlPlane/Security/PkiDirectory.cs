@@ -156,6 +156,13 @@ internal sealed class PkiDirectory
         }
     }
 
+    /// <summary>Reissues the server's certificate if it lacks this name or address.</summary>
+    /// <exception cref="IOException">The directory is not writable.</exception>
+    public void AddHost(string host)
+    {
+        lock (_gate) Reissue(_keys, [host], _logger);
+    }
+
     /// <summary>Persists and applies a keyring, unless the present one is no longer the expected one.</summary>
     /// <param name="added">Encryption keys to add. None is ever removed, because old snapshots need them.</param>
     /// <exception cref="IOException">A file is not writable. The call can be repeated.</exception>
