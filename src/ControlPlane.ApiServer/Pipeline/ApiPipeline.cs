@@ -195,7 +195,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
     public Task BindAsync(PodBinding binding, WriteRequest request, CancellationToken cancellationToken) =>
         Context.ExecuteAsync(new Binding(Admission, binding, request), cancellationToken);
 
-    /// <summary>Binds pods to nodes in a single log entry.</summary>
+    /// <summary>Binds pods to nodes, in a single log entry if they fit.</summary>
     /// <returns>The error of each binding, in order, or null where it succeeded.</returns>
     public async Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, WriteRequest request, CancellationToken cancellationToken)

@@ -15,6 +15,12 @@ internal static class WriteLoop
     // Enough to delete an object that a controller updates a thousand times per second.
     private const int AttemptsMax = 200;
 
+    // The log accepts entries of 16 MiB.
+    private const int EntrySizeMax = 15 << 20;
+
+    // Up to 256 renewals share an entry. A larger Lease gets its own, so that it cannot make theirs too large.
+    private const int RenewalSizeMax = 32 << 10;
+
     /// <summary>Completes when the write is committed or turns out to be a no-op.</summary>
     /// <exception cref="ApiException">The write was rejected.</exception>
     public static async Task ExecuteAsync(
@@ -25,7 +31,7 @@ internal static class WriteLoop
     }
 
     /// <summary>
-    /// Executes several writes in one log entry, each with its own comparisons. Each write records its own outcome.
+    /// Executes several writes in as few log entries as their size allows. Each has its own comparisons and outcome.
     /// </summary>
     public static async Task ExecuteAsync(
         this PipelineContext context, IReadOnlyList<Write> writes, CancellationToken cancellationToken)
@@ -111,6 +117,21 @@ internal static class WriteLoop
         List<Write> conflicted,
         CancellationToken cancellationToken)
     {
+        var sizeBytes = proposed.Sum(one => SizeOf(one.Command));
+        if (sizeBytes > EntrySizeMax)
+        {
+            if (proposed is [var (oversized, _)])
+            {
+                oversized.Rejection = ApiErrors.TooLarge($"the write changes {sizeBytes} bytes of objects at once, and"
+                    + $" the limit is {EntrySizeMax}; use fewer or smaller objects, such as a pod's claims");
+                return;
+            }
+
+            await context.ProposeAsync(proposed[..(proposed.Count / 2)], conflicted, cancellationToken);
+            await context.ProposeAsync(proposed[(proposed.Count / 2)..], conflicted, cancellationToken);
+            return;
+        }
+
         using var span = WriteTraces.Start("commit");
         foreach (var (_, transaction) in proposed)
         {
@@ -121,7 +142,7 @@ internal static class WriteLoop
 
         if (proposed is [var (only, command)])
         {
-            RecordOutcome(only, only.IsRenewal
+            RecordOutcome(only, only.IsRenewal && sizeBytes <= RenewalSizeMax
                 ? await context.ProposeRenewalAsync(command, cancellationToken)
                 : await context.ProposeAsync<TransactionResult>(command, cancellationToken));
             return;
@@ -137,5 +158,24 @@ internal static class WriteLoop
             else if (result is TransactionResult { Succeeded: true } stored) write.Revision = stored.Revision.Value;
             else conflicted.Add(write);
         }
+    }
+
+    // An upper bound of the encoded size. The API's writes compare only revisions, and nest nothing.
+    private static long SizeOf(Transaction transaction)
+    {
+        const int Framing = 32;
+        long sizeBytes = Framing;
+        foreach (var compare in transaction.Compares) sizeBytes += Framing + compare.Key.Length;
+        foreach (var operation in transaction.Success)
+        {
+            sizeBytes += Framing + operation switch
+            {
+                Operation.Put put => put.Key.Length + put.Value.Length,
+                Operation.Delete delete => delete.Key.Length,
+                _ => 0,
+            };
+        }
+
+        return sizeBytes;
     }
 }

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
@@ -36,6 +37,38 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
             new ResourceKey(Pod.Resource, @namespace, "b"), CancellationToken.None);
         Assert.Equal("n2", bound.As<Pod>().Spec.NodeName);
         Assert.Contains("\"PodScheduled\"", System.Text.Encoding.UTF8.GetString(bound.Json.Span));
+    }
+
+    [Fact]
+    public async Task A_binding_that_exceeds_a_log_entry_fails_alone()
+    {
+        var @namespace = await server.NewNamespaceAsync();
+        var ns = $"/api/v1/namespaces/{@namespace}";
+        var modes = string.Join(',', Enumerable.Repeat("\"ReadWriteOnce\"", 90_000));
+        var volumes = new List<string>();
+        for (var i = 0; i < 12; i++)
+        {
+            Assert.Equal(201, (await server.SendAsync("POST", $"{ns}/persistentvolumeclaims", $$$"""
+                {"metadata":{"name":"c{{{i}}}"},
+                "spec":{"resources":{"requests":{"storage":"1Gi"}},"accessModes":[{{{modes}}}]}}
+                """)).Code);
+            volumes.Add($$$"""{"name":"c{{{i}}}","persistentVolumeClaim":{"claimName":"c{{{i}}}"}}""");
+        }
+
+        await server.SendAsync("POST", $"{ns}/pods", $$$"""
+            {"metadata":{"name":"a"},
+            "spec":{"containers":[{"name":"c","image":"i"}],"volumes":[{{{string.Join(',', volumes)}}}]}}
+            """);
+        List<PodBinding> bindings = [new(@namespace, "a", "", "n1")];
+        for (var i = 0; i < 12; i++)
+        {
+            bindings.Add(new(@namespace, $"b{i}", await CreateUserAsync(ns, $"b{i}", $"c{i}"), "n1"));
+        }
+
+        var responses = await server.Host.Client.BindAsync(bindings, CancellationToken.None);
+
+        Assert.Equal(413, responses[0]!.Code);
+        Assert.All(responses.Skip(1), Assert.Null);
     }
 
     [Fact]
