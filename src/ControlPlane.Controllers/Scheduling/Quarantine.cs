@@ -6,8 +6,8 @@ using ControlPlane.Controllers.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Objects that made the scheduler throw. Their changes are withheld from it until a backoff expires, so that
-/// it keeps scheduling everything else. Not thread-safe.</summary>
+/// <summary>Objects that made the scheduler throw, and pods that it cannot bind. Their changes are withheld from it
+/// until a backoff expires, so that it keeps scheduling everything else. Not thread-safe.</summary>
 internal sealed class Quarantine(ControllerContext context)
 {
     private static readonly Backoff RetryBackoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5), 0);

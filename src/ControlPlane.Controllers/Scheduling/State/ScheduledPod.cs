@@ -73,6 +73,9 @@ internal sealed class ScheduledPod
     /// <summary>The time at which that message was written.</summary>
     public DateTimeOffset ReportedAt { get; set; }
 
+    /// <summary>How often the server has rejected the pod's binding for another reason than a conflict.</summary>
+    public int RejectionCount { get; set; }
+
     /// <summary>The dynamic host ports that its binding assigns. Empty once they are in its spec.</summary>
     public ImmutableArray<int> NewPorts { get; set; } = [];
 

@@ -101,6 +101,22 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         Assert.Equal(3, RequestCount("bind pods/ns/p to n"));
     }
 
+    [Fact]
+    public async Task A_pod_that_cannot_be_bound_backs_off_so_that_others_get_their_reports()
+    {
+        AddNode("n", cpu: 1);
+        _api.Reject = (verb, _) => verb == "bind" ? ApiErrors.TooLarge("too large") : null;
+        AddPod("p", Given.Requesting("1"));
+        AddPod("big", Given.Requesting("2"));
+        Start();
+
+        await AdvanceUntil(() => MessageOf(_api.Find<Pod>("ns", "big")!)?.Contains("Insufficient cpu") == true);
+        await UntilEvent(
+            "p", "Warning", "ReconcileFailed", "default-scheduler failed to reconcile this object: too large");
+        _api.Reject = (_, _) => null;
+        await AdvanceUntil(() => _api.Find<Pod>("ns", "p")!.IsBound);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
