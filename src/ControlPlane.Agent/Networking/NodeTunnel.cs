@@ -32,7 +32,7 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
     public static int PodMtu()
     {
         const int defaultMtu = 1500;
-        return NetworkInterface.GetAllNetworkInterfaces()
+        return HostLinks.All()
             .Where(link => link.OperationalStatus == OperationalStatus.Up && link.Name != Link
                 && link.GetIPProperties().GatewayAddresses.Count > 0)
             .Select(link => link.GetIPProperties().GetIPv4Properties().Mtu)

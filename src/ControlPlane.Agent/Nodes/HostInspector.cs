@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Nodes;
@@ -40,7 +41,7 @@ internal static class HostInspector
     /// <summary>Returns the host's first routable IPv4 address, or loopback if there is none.</summary>
     public static string Address()
     {
-        var addresses = NetworkInterface.GetAllNetworkInterfaces()
+        var addresses = HostLinks.All()
             .Where(network => network.OperationalStatus == OperationalStatus.Up
                 && network.NetworkInterfaceType != NetworkInterfaceType.Loopback
                 // Skip the tunnel and the veth links, whose address is from the node's podCIDR.
