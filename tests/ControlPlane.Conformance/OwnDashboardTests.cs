@@ -49,9 +49,10 @@ public sealed class OwnDashboardTests
         console.Resume();
         await browser.DoAsync("see Resumed on", Rows("b", "c", "d"), "audit sample");
         await console.WaitForLineAsync("DELETED default/a Pending (total 3)", Timeout);
-        Assert.Equal(
-            ["default/a", "default/b", "default/c", "default/d"],
-            console.Output.Split('\n').Where(line => line.StartsWith("ADDED ")).Select(line => line.Split(' ')[1]));
+
+        // Each pod is added once. `apply` creates them concurrently, so in any order.
+        Assert.Equal(["default/a", "default/b", "default/c", "default/d"], console.Output.Split('\n')
+            .Where(line => line.StartsWith("ADDED ")).Select(line => line.Split(' ')[1]).Order());
 
         await RunAsync(null, "dashboard", "token", "--revoke");
         Assert.Equal(1, await console.WaitForExitAsync(Timeout));
