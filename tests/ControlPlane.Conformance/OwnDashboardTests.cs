@@ -50,7 +50,7 @@ public sealed class OwnDashboardTests
         await browser.DoAsync("see Resumed on", Rows("b", "c", "d"), "audit sample");
         await console.WaitForLineAsync("DELETED default/a Pending (total 3)", Timeout);
 
-        // Each pod is added once. `apply` creates them concurrently, so in any order.
+        // Each pod is added once. A snapshot is in revision order, and the scheduler updates pods concurrently.
         Assert.Equal(["default/a", "default/b", "default/c", "default/d"], console.Output.Split('\n')
             .Where(line => line.StartsWith("ADDED ")).Select(line => line.Split(' ')[1]).Order());
 

@@ -8,7 +8,8 @@ namespace ControlPlane.Conformance.Differential;
 [Collection(nameof(SharedServers))]
 public sealed class WebhookDifferentialTests(SharedServers shared)
 {
-    private const string Space = $"/api/v1/namespaces/{ServerPair.Namespace}";
+    // Other tests leave a LimitRange in the shared namespace, which would add resources and annotations.
+    private const string Space = "/api/v1/namespaces/lenient";
     private const string Configurations = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
 
     private static readonly string[] Patches =
@@ -29,6 +30,9 @@ public sealed class WebhookDifferentialTests(SharedServers shared)
     {
         var (servers, both) = (shared.Pair, new Comparison(shared.Pair));
         await servers.StartAsync();
+        await servers.CreateAsync(Seeds.Parse("{apiVersion: v1, kind: Namespace, metadata: {name: lenient}}"));
+        await servers.SendAsync(
+            HttpMethod.Post, $"{Space}/serviceaccounts", Seeds.Parse("{metadata: {name: default}}"));
         await using var backend = await FakeBackend.StartAsync();
         var webhook = backend.Webhook("lenient", request => Task.FromResult(
             int.TryParse(request.Text("object", "metadata", "labels", "patch"), out var index)
