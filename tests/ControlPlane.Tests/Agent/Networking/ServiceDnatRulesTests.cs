@@ -97,7 +97,8 @@ public sealed class ServiceDnatRulesTests
         var service = Named("web", "10.96.0.7", new ServicePort { Port = 80 });
         var spec = JsonSerializer.Deserialize(
             """{"spec": {"clusterIP": "10.96.0.7", "externalIPs": ["192.0.2.9", "192.0.2.99", "fd00::1"]}}""",
-            Service.TypeInfo)!.Spec with { Ports = service.Spec.Ports };
+            Service.TypeInfo)!.Spec;
+        spec = spec with { Ports = service.Spec.Ports };
         var rules = new ServiceDnatRules(service with { Spec = spec }, [], "n1", null, new(ranges));
         Assert.Equal(expected, string.Join(' ', rules.Build(rules.Claim.Cost).Select(rule => rule.Address)));
         Assert.Equal(expected.Split(' ').Length, rules.Claim.Cost);
