@@ -1,5 +1,4 @@
 using System.CommandLine;
-using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
 using ControlPlane.Replica.Offline;
 using ControlPlane.Security;

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Rules;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Store.States;
 
