@@ -46,6 +46,9 @@ public sealed class NodeTable
     // A reader that falls further behind than this many changes rescans every row.
     private const int ChangesRetained = 4096;
 
+    // A column is never removed, and adds to the cost of every node. Only nodes and queues can add more than these.
+    private const int RequestedColumnsMax = 32;
+
     private readonly Dictionary<string, int> _resources = [];
     private readonly List<string> _resourceNames = [];
     private readonly List<long> _allocatableMax = [];
@@ -76,6 +79,9 @@ public sealed class NodeTable
     public int NodeCount => _rowOf.Count;
 
     public int ResourceCount => _resourceNames.Count;
+
+    /// <summary>The number of columns other than host ports.</summary>
+    public int NamedResourceCount { get; private set; }
 
     /// <summary>
     /// Incremented whenever a node is added or removed or its attributes change. <see cref="ChangedAttributes"/>
@@ -109,16 +115,36 @@ public sealed class NodeTable
         _resourceNames.Add(name);
         var isHostPort = name.StartsWith(HostPortPrefix, StringComparison.Ordinal);
         _isHostPort.Add(isHostPort);
+        if (!isHostPort) NamedResourceCount++;
         var ports = name == DynamicPortsName ? DynamicPortCount
             : !isHostPort ? 0 : name.Contains('@') ? 1 : AddressesPerPort;
         _allocatableMax.Add(ports);
         _totals.Add(0);
-        _free = [.. _free, new(0, isScaled: !isHostPort)];
+        if (id == _free.Length)
+        {
+            Array.Resize(ref _free, 2 * (id + 2));
+            Array.Resize(ref _allocatable, _free.Length);
+        }
+
+        _free[id] = new(0, isScaled: !isHostPort);
         _free[id].Grow(_attributes.Length, name == "pods" ? Absent : ports);
-        _allocatable = [.. _allocatable, new long[_attributes.Length]];
+        _allocatable[id] = new long[_attributes.Length];
         if (isHostPort) Array.Fill(_allocatable[id], ports);
         return id;
     }
+
+    /// <summary>
+    /// Returns the column for a pod's request, or null if no node has the resource and the table has enough columns.
+    /// </summary>
+    public int? RequestedResourceId(string name) => NamedResourceCount < RequestedColumnsMax || name == GpuName
+        || _resources.ContainsKey(name) || name.StartsWith(HostPortPrefix, StringComparison.Ordinal)
+        ? ResourceId(name) : null;
+
+    /// <summary>The number of labels that <see cref="TopologyOf"/> has cached.</summary>
+    public int TopologyCount => _topologies.Count;
+
+    /// <summary>Empties that cache. The topologies that callers hold stay valid.</summary>
+    public void ClearTopologies() => _topologies.Clear();
 
     /// <summary>Returns the topology domains for a label, such as the zones.</summary>
     public Topology TopologyOf(string label)

@@ -14,7 +14,7 @@ namespace ControlPlane.Controllers.Scheduling.Constraints;
 /// <param name="isForSpread">Whether to exclude terminating pods.</param>
 internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bool isForSpread)
 {
-    private readonly List<(Topology Topology, int Weight, PodSet Holders)> _referrers = [];
+    private readonly OrderedDictionary<Referrer, PodSet> _referrers = [];
 
     public int Number => number;
 
@@ -22,11 +22,8 @@ internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bo
 
     public ImmutableArray<PodTerm> Terms => terms;
 
-    /// <summary>
-    /// The pods that have affinity (positive weight), preferred anti-affinity (negative weight) or required
-    /// anti-affinity (zero weight) to the selected pods.
-    /// </summary>
-    public IReadOnlyList<(Topology Topology, int Weight, PodSet Holders)> Referrers => _referrers;
+    /// <summary>The pods that have an affinity or anti-affinity to the selected pods.</summary>
+    public IReadOnlyList<KeyValuePair<Referrer, PodSet>> Referrers => _referrers;
 
     public static string KeyOf(IEnumerable<PodTerm> terms, bool isForSpread) =>
         $"{isForSpread}{string.Concat(terms.Select(term => term.Key))}";
@@ -35,15 +32,19 @@ internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bo
     public bool Selects(Pod pod, Func<string, IReadOnlyDictionary<string, string>?> labelsOf) =>
         !(isForSpread && pod.Metadata.IsBeingDeleted) && terms.All(term => term.Matches(pod, labelsOf));
 
-    /// <summary>Returns the set of pods that refer to this selection with the given topology and weight.</summary>
+    /// <summary>Returns the set of pods that refer to this selection in the given way.</summary>
     /// <param name="isNew">Whether the set was just created.</param>
-    public PodSet HoldersOf(Topology topology, int weight, out bool isNew)
+    public PodSet HoldersOf(Referrer referrer, out bool isNew)
     {
-        var known = _referrers.Find(referrer => referrer.Topology == topology && referrer.Weight == weight).Holders;
-        isNew = known is null;
-        if (known is null) _referrers.Add((topology, weight, known = new()));
-        return known;
+        isNew = !_referrers.TryGetValue(referrer, out var known);
+        return known ?? (_referrers[referrer] = new());
     }
+
+    /// <param name="Namespace">The namespace of the referring pods.</param>
+    /// <param name="Weight">
+    /// Positive for affinity, negative for preferred anti-affinity, and zero for required anti-affinity.
+    /// </param>
+    internal readonly record struct Referrer(string Namespace, Topology Topology, int Weight);
 }
 
 /// <summary>A predicate on a pod's namespace and labels.</summary>

@@ -27,8 +27,17 @@ internal sealed class AffinityIndex(NodeTable nodes)
     private readonly HashSet<PodSelection> _changed = [];
     private readonly HashSet<string> _changedNamespaces = new(StringComparer.Ordinal);
 
-    /// <summary>The number of distinct selections, including unused ones.</summary>
-    public int Count => _selections.Count;
+    // The results of IsExempt that classes depend on.
+    private readonly Dictionary<(string Namespace, string Holder), bool> _exemptions = [];
+    private int _referrerCount;
+
+    /// <summary>The number of distinct selections and references to them, including unused ones.</summary>
+    public int Count => _selections.Count + _referrerCount;
+
+    /// <summary>
+    /// Returns whether the pods of the first namespace ignore the required anti-affinity of those of the second.
+    /// </summary>
+    public Func<string, string, bool> IsExempt { get; set; } = (_, _) => false;
 
     /// <summary>Whether earlier results of <see cref="Of"/> may be stale.</summary>
     public bool HasChanged => _changed.Count > 0 || _changedNamespaces.Count > 0;
@@ -53,6 +62,19 @@ internal sealed class AffinityIndex(NodeTable nodes)
         _byLabel.Clear();
         _others.Clear();
         _changed.Clear();
+        _exemptions.Clear();
+        _referrerCount = 0;
+    }
+
+    /// <summary>Marks the namespaces for which <see cref="IsExempt"/> has changed.</summary>
+    public void RefreshExemptions()
+    {
+        foreach (var (pair, wasExempt) in _exemptions)
+        {
+            if (IsExempt(pair.Namespace, pair.Holder) == wasExempt) continue;
+            _exemptions.Remove(pair);
+            _changedNamespaces.Add(pair.Namespace);
+        }
     }
 
     /// <summary>
@@ -73,7 +95,7 @@ internal sealed class AffinityIndex(NodeTable nodes)
     /// <param name="key">Receives a key that is equal for pods with the same result.</param>
     public AffinityProfile Of(Pod pod, PlacementConstraints constraints, Gang? gang, out string key)
     {
-        var text = new StringBuilder();
+        var (text, @namespace) = (new StringBuilder(), pod.Metadata.Namespace ?? "");
         var sets = ImmutableArray.CreateBuilder<PodSet>();
         var rules = ImmutableArray.CreateBuilder<InterPodRule>();
         var preferences = ImmutableArray.CreateBuilder<PodPreference>();
@@ -172,9 +194,11 @@ internal sealed class AffinityIndex(NodeTable nodes)
         PodSelection Register(PodAffinityTerm term, int weight)
         {
             var selection = Find([PodTerm.Of(term, pod)], isForSpread: false);
-            sets.Add(selection.HoldersOf(nodes.TopologyOf(term.TopologyKey), weight, out var isNew));
-            if (isNew) _changed.Add(selection);
-            text.Append($"\nasks {selection.Number} {term.TopologyKey} {weight}");
+            sets.Add(selection.HoldersOf(new(@namespace, nodes.TopologyOf(term.TopologyKey), weight), out var isNew));
+            text.Append($"\nasks {selection.Number} {@namespace} {term.TopologyKey} {weight}");
+            if (!isNew) return selection;
+            _changed.Add(selection);
+            _referrerCount++;
             return selection;
         }
 
@@ -185,13 +209,21 @@ internal sealed class AffinityIndex(NodeTable nodes)
                 // Terms are only ever added, so their count identifies the set that applies to the pod.
                 text.Append($"\nis {selection.Number} {selection.Referrers.Count}");
                 sets.Add(selection.Pods);
-                foreach (var (topology, weight, holders) in selection.Referrers)
+                foreach (var ((holder, topology, weight), holders) in selection.Referrers)
                 {
-                    if (weight == 0) rules.Add(new AntiAffinityRule(holders, topology, isFromExistingPods: true));
-                    else preferences.Add(new(holders, topology, weight));
+                    if (weight != 0) preferences.Add(new(holders, topology, weight));
+                    else if (Ignores(@namespace, holder)) text.Append(" but ").Append(holder);
+                    else rules.Add(new AntiAffinityRule(holders, topology, isFromExistingPods: true));
                 }
             }
         }
+    }
+
+    private bool Ignores(string @namespace, string holder)
+    {
+        if (@namespace == holder) return false;
+        if (_exemptions.TryGetValue((@namespace, holder), out var known)) return known;
+        return _exemptions[(@namespace, holder)] = IsExempt(@namespace, holder);
     }
 
     private ImmutableArray<NodePreference> NodePreferencesOf(Pod pod) =>

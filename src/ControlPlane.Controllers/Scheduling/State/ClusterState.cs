@@ -52,6 +52,7 @@ internal sealed class ClusterState
         _classes = new(Nodes, claims);
         Gangs = new(Nodes);
         Queues = new(Nodes);
+        _classes.AffinityTerms.IsExempt = (own, other) => IsolatesTenants && Queues.HasGuaranteeAgainst(own, other);
         Frameworks = new(Nodes);
         Offers = new(Nodes, Queues, Frameworks);
         _packing = new(Nodes);
@@ -127,8 +128,9 @@ internal sealed class ClusterState
     public void Refresh()
     {
         Queues.Refresh(_pods.Values);
+        Frameworks.Refresh();
         Offers.Refresh();
-        RefreshAffinity();
+        RefreshClasses();
         if (!_haveClaimsChanged) return;
         _haveClaimsChanged = false;
         foreach (var waiting in Waiting) UpdateVolumeConstraints(waiting);
@@ -281,16 +283,18 @@ internal sealed class ClusterState
         foreach (var pod in affected) Reclassify(pod);
     }
 
-    private void RefreshAffinity()
+    private void RefreshClasses()
     {
         var neighbors = _classes.AffinityTerms;
-        if (neighbors.Count > _selectionsMax)
+        if (_classes.IsStale || neighbors.Count + Nodes.TopologyCount > _selectionsMax)
         {
             _classes.Clear();
+            Nodes.ClearTopologies();
             foreach (var pod in _pods.Values) Reclassify(pod);
-            _selectionsMax = (2 * neighbors.Count) + SpareSelectionsMax;
+            _selectionsMax = (2 * (neighbors.Count + Nodes.TopologyCount)) + SpareSelectionsMax;
         }
 
+        neighbors.RefreshExemptions();
         while (neighbors.HasChanged)
         {
             foreach (var pod in neighbors.DrainAffected(_pods.Values)) Reclassify(pod);

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Informers;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.State;
 
@@ -34,17 +35,18 @@ internal sealed class FrameworkMap(NodeTable nodes)
         // The status changes constantly and does not affect offers.
         var known = framework.View?.Metadata;
         if (known?.Uid == view.Metadata.Uid && known.Generation == view.Metadata.Generation) return;
-        var task = new Pod
+        framework.Update(view, TaskClassOf(view), change.Latest.ResourceVersion);
+    }
+
+    /// <summary>Recomputes the sizes of tasks if a node has brought a new resource.</summary>
+    public void Refresh()
+    {
+        if (!_classes.IsStale) return;
+        _classes.Clear();
+        foreach (var framework in All)
         {
-            Metadata = new() { Namespace = view.Metadata.Namespace },
-            Spec = new()
-            {
-                Containers = [new() { Resources = new() { Requests = view.Spec.Resources } }],
-                NodeSelector = view.Spec.NodeSelector,
-                Tolerations = view.Spec.Tolerations,
-            },
-        };
-        framework.Update(view, _classes.Of(task, null, view.Spec.HostPorts ?? 0), change.Latest.ResourceVersion);
+            if (framework.View is { } view) framework.Update(view, TaskClassOf(view), 0);
+        }
     }
 
     /// <summary>Recounts a pod after a change. It is a task while it is bound and has a framework's label.</summary>
@@ -66,5 +68,20 @@ internal sealed class FrameworkMap(NodeTable nodes)
     public void Trim(ScheduledFramework framework)
     {
         if (framework is { View: null, TaskCount: 0, Offers.Count: 0 }) _frameworks.Remove(framework.Name);
+    }
+
+    private PodClass TaskClassOf(Framework view)
+    {
+        var task = new Pod
+        {
+            Metadata = new() { Namespace = view.Metadata.Namespace },
+            Spec = new()
+            {
+                Containers = [new() { Resources = new() { Requests = view.Spec.Resources } }],
+                NodeSelector = view.Spec.NodeSelector,
+                Tolerations = view.Spec.Tolerations,
+            },
+        };
+        return _classes.Of(task, null, view.Spec.HostPorts ?? 0);
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
@@ -18,14 +19,23 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     // Bounds memory if a workload creates ever-different pods. Evicting a class costs one re-evaluation.
     private const int ClassCountMax = 10_000;
     private const int SpecCountMax = 1_000;
+    private const int KeyCharsMax = 4_000_000;
 
     private readonly Dictionary<string, PodClass> _classes = [];
 
-    // Pending pods of one owner share a spec instance.
-    private readonly Dictionary<PodSpec, SpecDemand> _specs = new(ReferenceEqualityComparer.Instance);
+    // Pending pods of one owner share a spec instance. The keys are weak, because a deleted pod's spec can be large.
+    private readonly ConditionalWeakTable<PodSpec, SpecDemand> _specs = [];
 
     // Interns constraints, because the scheduler caches its evaluations by reference.
     private readonly Dictionary<string, PlacementConstraints> _constraints = [];
+    private int _specCount;
+    private long _keyChars;
+
+    // The table's NamedResourceCount when a request was first left out for lack of a column.
+    private int? _omittedAt;
+
+    /// <summary>Whether a resource that a class omits may have a column now. <see cref="Clear"/> resets it.</summary>
+    public bool IsStale => _omittedAt < table.NamedResourceCount;
 
     /// <summary>The inter-pod affinity index. Changes to it can move pods to other classes.</summary>
     public AffinityIndex AffinityTerms { get; } = new(table);
@@ -34,6 +44,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     public void Clear()
     {
         _classes.Clear();
+        _omittedAt = null;
         AffinityTerms.Clear();
     }
 
@@ -59,9 +70,14 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         var neighbors = AffinityTerms.Of(pod, constraints, gang, out var relations);
         var key = written + KeyOf(volumes) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
         if (_classes.TryGetValue(key, out var known)) return known;
-        if (_classes.Count >= ClassCountMax) _classes.Clear();
-        var requests = demand.Select(amount => new ResourceAmount(table.ResourceId(amount.Key), amount.Value))
-            .ToImmutableArray();
+        if (_classes.Count >= ClassCountMax || (_keyChars += key.Length) > KeyCharsMax)
+        {
+            _classes.Clear();
+            _constraints.Clear();
+            _keyChars = 0;
+        }
+
+        var requests = RequestsOf(demand, out var missing);
         // Best fit is meaningless for pods without requests, so they are spread.
         var isSpreading = demand.GetValueOrDefault("cpu") == 0 && demand.GetValueOrDefault("memory") == 0;
         if (volumes is not null)
@@ -69,18 +85,35 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
             constraints = constraints with { Volumes = volumes.Volumes, Obstacle = volumes.Obstacle };
         }
 
+        if (missing is not null) constraints = constraints with { Obstacle = $"Insufficient {missing} on every node" };
         return _classes[key] = new(requests, constraints, isSpreading) { Affinity = neighbors };
+    }
+
+    /// <param name="missing">The first requested resource that has no column, or null.</param>
+    private ImmutableArray<ResourceAmount> RequestsOf(
+        ImmutableSortedDictionary<string, long> demand, out string? missing)
+    {
+        missing = null;
+        var requests = ImmutableArray.CreateBuilder<ResourceAmount>();
+        foreach (var (name, amount) in demand)
+        {
+            if (table.RequestedResourceId(name) is { } column) requests.Add(new(column, amount));
+            else if (amount > 0) missing ??= name;
+        }
+
+        if (missing is not null) _omittedAt ??= table.NamedResourceCount;
+        return requests.ToImmutable();
     }
 
     private SpecDemand Read(PodSpec spec)
     {
         if (_specs.TryGetValue(spec, out var known)) return known;
-        if (_specs.Count >= SpecCountMax) _specs.Clear();
+        if (++_specCount % SpecCountMax == 0) _specs.Clear();
         var demand = PodDemand.Of(spec);
         var key = KeyOf(spec);
         if (_constraints.Count >= SpecCountMax) _constraints.Clear();
         _constraints.TryAdd(key, PodConstraints.Of(spec));
-        return _specs[spec] = new(demand, _constraints[key], string.Concat(demand) + key);
+        return _specs.GetOrAdd(spec, new SpecDemand(demand, _constraints[key], string.Concat(demand) + key));
     }
 
     // Must cover every field that PodConstraints reads.
