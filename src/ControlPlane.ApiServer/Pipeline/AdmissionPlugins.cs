@@ -20,6 +20,7 @@ internal static class AdmissionPlugins
         new ReservedNameAdmission(),
         new KindAdmission(pipeline.Context),
         new RuntimeAnnotationAdmission(),
+        new PodSizeAdmission(),
         new LimitRangeAdmission(pipeline.Context.Values),
         new SigningRequestAdmission(pipeline.Authorizer),
         new PodSecurityAdmission(),

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
@@ -42,6 +43,9 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
 
     [SlowFact(budgetSeconds: 900)]
     public Task The_largest_network_objects_of_one_team_do_not_stop_another() => GrowAsync("network");
+
+    [SlowFact(budgetSeconds: 900)]
+    public Task The_largest_pods_of_one_team_do_not_stop_another() => GrowAsync("pods");
 
     [SlowFact(budgetSeconds: 900)]
     public Task The_largest_apps_of_one_team_do_not_stop_another() => GrowAsync("apps");
@@ -89,7 +93,6 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
     }
 
     // Each group gets its own cluster. All of these objects together take a server more than 5 GB of memory.
-    // No test grows "pods": the largest pods still stall the scheduler (docs/operations/security.md, "Limits").
     private static string GroupOf(string kind) => kind switch
     {
         "Service" or "Ingress" or "NetworkPolicy" => "network",
@@ -151,7 +154,10 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
                 return 0;
             }
 
-            accepted -= accepted / 8;
+            // Skip ahead if the error states the size and its limit.
+            accepted = Regex.Match(rejection, @"has (\d+) .* allows (\d+);").Groups is [_, var size, var limit]
+                ? (int)(0.99 * accepted * int.Parse(limit.Value) / int.Parse(size.Value))
+                : accepted - (accepted / 8);
         }
 
         return accepted;

@@ -1,0 +1,71 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.ApiServer.Storage;
+
+namespace ControlPlane.ApiServer.Admission.Tenancy;
+
+/// <summary>
+/// With <see cref="ClusterFeature.TenantIsolation"/>, bounds the work that one pod causes in the scheduler and in an
+/// agent, which all teams share. A stored pod or template that exceeds a limit can be updated as long as it does not
+/// grow.
+/// </summary>
+internal sealed class PodSizeAdmission : AdmissionPlugin
+{
+    private static readonly Limit[] Limits =
+    [
+        // The status of all containers must fit in the object, and each change rewrites it.
+        new("containers", 100, "split it into several pods",
+            spec => spec.Count("containers") + spec.Count("initContainers") + spec.Count("ephemeralContainers")),
+        new("volumes", 500, "combine ConfigMaps and Secrets in a projected volume", spec => spec.Count("volumes")),
+
+        // Each is evaluated for all nodes, also when placing the pods that it selects.
+        new("pod affinity terms and spread constraints", 64, "select the pods by a common label",
+            spec => spec.Count("topologySpreadConstraints") + TermCountOf(spec.Object("affinity", "podAffinity"))
+                + TermCountOf(spec.Object("affinity", "podAntiAffinity"))),
+        new("JSON values", 20_000, "shorten its longest list, or move the data to a ConfigMap", ValueCountOf),
+    ];
+
+    public override bool Handles(in AdmissionTarget target) => target.Resource == Pod.Resource
+        ? target.WritesObject || target.Subresource == "ephemeralcontainers"
+        : target.WritesObject && WorkloadTemplates.ExistIn(target.Resource);
+
+    public override void Validate(AdmissionRequest request)
+    {
+        foreach (var limit in Limits)
+        {
+            var (path, count) = LargestOf(request.Object, limit);
+            if (count <= limit.Max || !request.View.IsEnabled(ClusterFeature.TenantIsolation)
+                || count <= LargestOf(request.OldObject, limit).Count)
+            {
+                continue;
+            }
+
+            var errors = new FieldErrors();
+            errors.Forbidden(path, $"has {count} {limit.Subject}, and the feature "
+                + $"{ClusterFeature.TenantIsolation.Name} allows {limit.Max}; {limit.Remedy}");
+            throw ApiErrors.Invalid(request.Resource.Kind, request.Name, errors);
+        }
+
+        (string Path, int Count) LargestOf(JsonObject? document, Limit limit) => document is null ? default
+            : request.Resource == Pod.Resource ? ("spec", limit.CountOf(document.Object("spec")))
+            : WorkloadTemplates.Of(document, request.Resource)
+                .Select(one => (Path: $"{one.Path}.spec", Count: limit.CountOf(one.Pod.Object("spec"))))
+                .DefaultIfEmpty().MaxBy(one => one.Count);
+    }
+
+    internal static int ValueCountOf(JsonNode? value) => 1 + value switch
+    {
+        JsonObject members => members.Sum(member => ValueCountOf(member.Value)),
+        JsonArray items => items.Sum(ValueCountOf),
+        _ => 0,
+    };
+
+    private static int TermCountOf(JsonObject? affinity) =>
+        affinity.Count("requiredDuringSchedulingIgnoredDuringExecution")
+        + affinity.Count("preferredDuringSchedulingIgnoredDuringExecution");
+
+    private sealed record Limit(string Subject, int Max, string Remedy, Func<JsonObject?, int> CountOf);
+}
