@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Schemas;
-using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.Conformance.Differential;
 
 namespace ControlPlane.Conformance.Machines;
@@ -26,8 +25,7 @@ internal sealed record Growth(JsonObject Seed, Growth.Step[] Path)
             // Most indexes have five digits.
             var digits = Element(Path[^1], 10_000).ToJsonString().Length - Element(Path[^1], 2).ToJsonString().Length;
             var bytes = large.ToJsonString().Length - small.ToJsonString().Length + digits;
-            var values = PodSizeAdmission.ValueCountOf(large) - PodSizeAdmission.ValueCountOf(small);
-            return Math.Min(BytesMax / bytes, ValuesMax / values);
+            return Math.Min(BytesMax / bytes, ValuesMax / (ValueCountOf(large) - ValueCountOf(small)));
         }
     }
 
@@ -149,6 +147,13 @@ internal sealed record Growth(JsonObject Seed, Growth.Step[] Path)
     {
         foreach (var (key, value) in from) to[key] = value?.DeepClone();
     }
+
+    private static int ValueCountOf(JsonNode? value) => 1 + value switch
+    {
+        JsonObject members => members.Sum(member => ValueCountOf(member.Value)),
+        JsonArray items => items.Sum(ValueCountOf),
+        _ => 0,
+    };
 
     /// <param name="Key">The name of the field with that of its type, such as <c>ServiceSpec.ports</c>.</param>
     internal sealed record Step(string Key, string Name, SchemaNode Owner)

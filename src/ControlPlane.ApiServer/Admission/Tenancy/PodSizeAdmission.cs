@@ -56,7 +56,7 @@ internal sealed class PodSizeAdmission : AdmissionPlugin
                 .DefaultIfEmpty().MaxBy(one => one.Count);
     }
 
-    internal static int ValueCountOf(JsonNode? value) => 1 + value switch
+    private static int ValueCountOf(JsonNode? value) => 1 + value switch
     {
         JsonObject members => members.Sum(member => ValueCountOf(member.Value)),
         JsonArray items => items.Sum(ValueCountOf),
