@@ -2,8 +2,10 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Quantities;
@@ -15,7 +17,7 @@ using ControlPlane.Store.States;
 namespace ControlPlane.ApiServer.Admission.Tenancy;
 
 /// <summary>
-/// Applies queue limits to the two writes that take capacity without the scheduler: creating a pod with
+/// Applies queue limits and guarantees to the two writes that take capacity without the scheduler: creating a pod with
 /// <c>spec.nodeName</c>, and resizing a bound pod.
 /// </summary>
 /// <remarks>
@@ -39,12 +41,24 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         {
             var (record, queue) = queues[name];
             if (LimitOf(queue.Spec) is not { Count: > 0 } limit) continue;
-            var used = UsageOf(request.View, other => AncestryOf(QueueOf(other)).Contains(name));
-            RequireWithinLimit(request, name, limit, used);
+            RequireWithinLimit(request, name, limit, UsageOf(request.View, NamespacesOf(name)));
             // Concurrent writes that counted the same pods conflict on the queue.
             request.Include(Replacement.Touching(record));
             request.LockKey = "/queues";
         }
+
+        foreach (var name in queues.Keys.Except(AncestryOf(QueueOf(home))))
+        {
+            if (queues[name].Object.Spec.Guarantee is { Count: > 0 } guarantee
+                && request.View.IsEnabled(ClusterFeature.TenantIsolation))
+            {
+                RequireUnreserved(request, AmountsOf(guarantee), NamespacesOf(name));
+            }
+        }
+
+        List<string> NamespacesOf(string queue) => [.. values.All<Namespace>(request.View, null)
+            .Where(found => AncestryOf(QueueOf(found.Record)).Contains(queue))
+            .Select(found => found.Object.Metadata.Name)];
 
         // The queue and its parents. Guards against a cycle, which the etcd port could introduce.
         IEnumerable<string> AncestryOf(string? name)
@@ -67,27 +81,60 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
             if (increase <= Quantity.Zero || used.GetValueOrDefault(resource) + increase <= max) continue;
             throw ApiErrors.Forbidden(Pod.Resource, request.Name,
                 $"queue \"{queue}\" has a limit of {resource}: {max}. It uses {used.GetValueOrDefault(resource)}, and "
-                    + $"the pod requests {increase} more. Request less"
-                    + (request.OldObject is null ? ", or omit spec.nodeName so that the pod can wait" : ""));
+                    + $"the pod requests {increase} more. {RemedyOf(request)}");
         }
     }
 
-    private Dictionary<string, Quantity> UsageOf(StoreView view, Func<Record, bool> isInQueue)
+    // A workload with spec.nodeName would otherwise replace each preempted pod before the preemptor can be bound.
+    private void RequireUnreserved(
+        AdmissionRequest request, Dictionary<string, Quantity> guarantee, List<string> namespaces)
     {
-        var used = new Dictionary<string, Quantity>();
-        var namespaces = values.All<Namespace>(view, null).Where(found => isInQueue(found.Record))
-            .Select(found => found.Object.Metadata.Name).ToList();
+        var (view, nodeName) = (request.View, request.Object.Text("spec", "nodeName"));
+        var (before, after) = (DemandOf(request.OldObject), DemandOf(request.Object));
+        var increased = guarantee.Keys.Where(name => IncreaseOf(name) > Quantity.Zero).ToList();
+        if (increased.Count == 0) return;
+        var nominated = Sum(namespaces.SelectMany(name => values.All<Pod>(view, name)).Select(found => found.Object)
+            .Where(pod => !pod.IsBound && pod.Status.NominatedNodeName == nodeName).SelectMany(DemandOf));
+        if (nominated.Count == 0) return;
+        var allocatable = AmountsOf(values.All<Node>(view, null).Select(found => found.Object)
+            .FirstOrDefault(node => node.Metadata.Name == nodeName)?.Status.Allocatable);
+        var bound = Sum(values.All<Pod>(view, null).Select(found => found.Object)
+            .Where(pod => pod.Spec.NodeName == nodeName && !pod.IsFinished).SelectMany(DemandOf));
+        var used = UsageOf(view, namespaces);
+        foreach (var name in increased)
+        {
+            if (!nominated.TryGetValue(name, out var reserved) || guarantee[name] <= used.GetValueOrDefault(name)
+                || bound.GetValueOrDefault(name) + reserved + IncreaseOf(name) <= allocatable.GetValueOrDefault(name))
+            {
+                continue;
+            }
+
+            throw ApiErrors.Forbidden(Pod.Resource, request.Name,
+                $"node \"{nodeName}\" has {name}: {reserved} reserved for another queue's guarantee, and the pod "
+                    + $"requests {IncreaseOf(name)} more, which does not fit. {RemedyOf(request)}");
+        }
+
+        Quantity IncreaseOf(string name) => after.GetValueOrDefault(name) - before.GetValueOrDefault(name);
+    }
+
+    private static string RemedyOf(AdmissionRequest request) =>
+        "Request less" + (request.OldObject is null ? ", or omit spec.nodeName so that the pod can wait" : "");
+
+    private Dictionary<string, Quantity> UsageOf(StoreView view, List<string> namespaces)
+    {
         var offers = namespaces.SelectMany(name => values.All<Offer>(view, name)).Select(found => found.Object)
             .Where(offer => offer.IsOpen);
         var pods = namespaces.SelectMany(name => values.All<Pod>(view, name)).Select(found => found.Object)
             .Where(
                 pod => !string.IsNullOrEmpty(pod.Spec.NodeName) && pod.Status.Phase is not ("Succeeded" or "Failed"));
-        foreach (var (resource, amount) in pods.SelectMany(DemandOf).Concat(offers.SelectMany(DemandOf)))
-        {
-            used[resource] = used.GetValueOrDefault(resource) + amount;
-        }
+        return Sum(pods.SelectMany(DemandOf).Concat(offers.SelectMany(DemandOf)));
+    }
 
-        return used;
+    private static Dictionary<string, Quantity> Sum(IEnumerable<KeyValuePair<string, Quantity>> amounts)
+    {
+        var sum = new Dictionary<string, Quantity>();
+        foreach (var (resource, amount) in amounts) sum[resource] = sum.GetValueOrDefault(resource) + amount;
+        return sum;
     }
 
     private static string QueueOf(Record @namespace) =>
@@ -95,18 +142,22 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
             ? name : Queue.DefaultName;
 
     // A queue that does not borrow is limited to its guarantee.
-    private static Dictionary<string, Quantity> LimitOf(QueueSpec spec)
+    private static Dictionary<string, Quantity> LimitOf(QueueSpec spec) =>
+        AmountsOf(spec.Limit, spec.Borrowing == false ? spec.Guarantee : null);
+
+    // A later list overrides an earlier one.
+    private static Dictionary<string, Quantity> AmountsOf(params IReadOnlyDictionary<string, string>?[] lists)
     {
-        var limit = new Dictionary<string, Quantity>();
-        foreach (var amounts in new[] { spec.Limit, spec.Borrowing == false ? spec.Guarantee : null })
+        var parsed = new Dictionary<string, Quantity>();
+        foreach (var amounts in lists)
         {
             foreach (var (resource, text) in amounts ?? new Dictionary<string, string>())
             {
-                if (Quantity.TryParse(text, out var amount)) limit[resource] = amount;
+                if (Quantity.TryParse(text, out var amount)) parsed[resource] = amount;
             }
         }
 
-        return limit;
+        return parsed;
     }
 
     private static IEnumerable<KeyValuePair<string, Quantity>> DemandOf(Offer offer) =>
