@@ -20,7 +20,7 @@ public sealed class Coverage<T>
 
     private readonly NodeTable _table;
     private readonly QueueNode _queue;
-    private readonly double _share;
+    private readonly double[] _shares;
     private readonly HashSet<T> _borrowers = [];
 
     // The cumulative usage of covered pods down to each priority, highest first, with one element per resource.
@@ -29,10 +29,14 @@ public sealed class Coverage<T>
 
     /// <param name="share">The queue's entitlement, as a dominant share from 0 to 1.</param>
     /// <param name="ordered">The assigned pods that are not terminating, in the order described above.</param>
+    /// <param name="caps">Lower shares for single resources. See <see cref="CoverageCaps"/>.</param>
     public Coverage(
-        QueueTree tree, QueueNode queue, double share, IEnumerable<(T Pod, PodClass Class, int Priority)> ordered)
+        QueueTree tree, QueueNode queue, double share, IEnumerable<(T Pod, PodClass Class, int Priority)> ordered,
+        IEnumerable<(int Resource, double Share)>? caps = null)
     {
-        (_table, _queue, _share) = (tree.Table, queue, share + Rounding);
+        (_table, _queue, _shares) = (tree.Table, queue, new double[tree.Table.ResourceCount]);
+        Array.Fill(_shares, share + Rounding);
+        foreach (var (resource, cap) in caps ?? []) _shares[resource] = cap + Rounding;
         _all = new double[_table.ResourceCount];
         var covered = new double[_table.ResourceCount];
         var last = int.MaxValue;
@@ -81,7 +85,7 @@ public sealed class Coverage<T>
         Add(added, priority, 1);
         for (var resource = 0; resource < _all.Length; resource++)
         {
-            if (!_table.IsHostPort(resource) && _all[resource] > _share) return false;
+            if (!_table.IsHostPort(resource) && _all[resource] > _shares[resource]) return false;
         }
 
         return true;
@@ -101,7 +105,7 @@ public sealed class Coverage<T>
         foreach (var (resource, amount) in wanted.Dimensions)
         {
             if (_table.IsHostPort(resource)) continue;
-            if (PartOf(resource, amount) + used[resource] > _share) return false;
+            if (PartOf(resource, amount) + used[resource] > _shares[resource]) return false;
         }
 
         return true;

@@ -18,6 +18,9 @@ public sealed class QueueNode
     /// <summary>The effective tier: its own, or that of the nearest ancestor that sets one.</summary>
     public QueueTier Tier { get; internal set; } = QueueTier.Standard;
 
+    /// <summary>This queue if it has a guarantee, or else the nearest ancestor with one, or null.</summary>
+    public QueueNode? NearestGuaranteed => Settings.Guarantee.IsEmpty ? Parent?.NearestGuaranteed : this;
+
     /// <summary>Returns whether a queue is this one or one of its descendants.</summary>
     public bool Contains(QueueNode? queue)
     {

@@ -1,5 +1,8 @@
+using System.Collections.Immutable;
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Gangs;
+using ControlPlane.Scheduler.Queues;
 
 namespace ControlPlane.Controllers.Scheduling.Preemption;
 
@@ -51,10 +54,9 @@ internal sealed class GangReservation(TimeProvider time)
         var places = GangReservationPlanner.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), shape, TakenBy);
         if (places.IsEmpty) return false;
         var (queue, tree) = (gang.First!.Queue.Node!, state.Queues.Tree);
-        var requested = places.SelectMany(place => pods[place.Pod].Class.Requests).GroupBy(request => request.Resource)
-            .Select(requests => requests.First() with { Amount = requests.Sum(request => request.Amount) });
+        var requested = RequestsOf(places.Select(place => pods[place.Pod]));
         // At a queue limit, the queue's own pods must finish first, so a reservation would not help.
-        if (tree.FindExceededLimit(queue, [.. requested]) is not null) return false;
+        if (tree.FindExceededLimit(queue, requested) is not null) return false;
         foreach (var (pod, row) in places)
         {
             pods[pod].Guarantee = state.GuaranteeOf(pods[pod])?.Name;
@@ -70,25 +72,39 @@ internal sealed class GangReservation(TimeProvider time)
             .Sum(pod => pod.Class.Requests.FirstOrDefault(request => request.Resource == resource).Amount);
     }
 
+    private static ImmutableArray<ResourceAmount> RequestsOf(IEnumerable<ScheduledPod> pods) =>
+    [
+        .. pods.SelectMany(pod => pod.Class.Requests).GroupBy(request => request.Resource)
+            .Select(requests => requests.First() with { Amount = requests.Sum(request => request.Amount) }),
+    ];
+
+    /// <summary>Returns the queue whose guarantee has room for all pods that must start together, or null.</summary>
+    private static QueueNode? GuaranteeOf(ClusterState state, Gang gang, PodQueue queue)
+    {
+        if (!state.HasGuarantee(queue)) return null;
+        var isReserved = gang.Reserved.Count > 0;
+        var pods = isReserved ? gang.Reserved : gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes))?.Pods;
+        return state.Queues.Tree.FindGuarantee(queue.Node, RequestsOf(pods ?? []), isAllocated: isReserved);
+    }
+
     /// <summary>
     /// Returns whether a pending pod takes precedence over the gang, by a higher tier, by the guarantee of another
-    /// queue, or by a higher priority in the same queue.
+    /// queue, or by a higher priority in the same queue. A tier does not count against the gang's own guarantee.
     /// </summary>
     private static bool IsOutranked(ClusterState state, Gang gang)
     {
         var first = gang.First ?? gang.Reserved[0];
+        var guarantee = GuaranteeOf(state, gang, first.Queue);
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node || queue.Waiting.Count == 0) continue;
-            if (queue != first.Queue && node.Tier >= first.Queue.Node?.Tier
-                && state.GuaranteeOf(queue.Waiting.First())?.Contains(first.Queue.Node) != false)
-            {
-                continue;
-            }
-
+            var needsGuarantee = queue != first.Queue
+                && (node.Tier >= first.Queue.Node?.Tier || guarantee?.Contains(node) == false);
+            if (needsGuarantee && !state.HasGuarantee(queue)) continue;
             foreach (var pod in queue.Waiting)
             {
                 if (queue == first.Queue && pod.Priority <= first.Priority) break;
+                if (needsGuarantee && state.GuaranteeOf(pod)?.Contains(first.Queue.Node) != false) continue;
                 if (pod.Gang?.StartsWith is null && pod.Class.FitsEmptyNode(state.Nodes)
                     && state.Queues.Tree.FindExceededLimit(node, pod.Class.Requests) is null)
                 {

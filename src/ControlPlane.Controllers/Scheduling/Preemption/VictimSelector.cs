@@ -156,8 +156,7 @@ internal sealed class VictimSelector(TimeProvider time)
     {
         if (queue.Waiting.Count == 0) return null;
         // Offers can be rescinded, and a guarantee can cap the grace period of terminating pods.
-        var canReclaim = state.Offers.All.Count > 0
-            || (state.Terminating.Count > 0 && state.GuaranteeOf(queue.Waiting.First()) is not null);
+        var canReclaim = state.Offers.All.Count > 0 || (state.Terminating.Count > 0 && state.HasGuarantee(queue));
 
         // A lone queue is entitled to the whole cluster. Return early, because the rest scans every running pod.
         if (!canReclaim && shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority)

@@ -121,6 +121,9 @@ internal sealed class ClusterState
     public QueueNode? GuaranteeOf(ScheduledPod pod) =>
         IsolatesTenants ? Queues.Tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests) : null;
 
+    /// <summary>Returns false if <see cref="GuaranteeOf"/> is null for all pods of a queue.</summary>
+    public bool HasGuarantee(PodQueue queue) => IsolatesTenants && queue.Node?.NearestGuaranteed is not null;
+
     /// <summary>
     /// Recomputes the state that depends on queues, namespaces, claims and inter-pod affinity. Call once after a batch
     /// of changes.

@@ -54,9 +54,7 @@ internal sealed class QueueMap
     /// <summary>Returns whether a namespace is under a guarantee that the other namespace is outside of.</summary>
     public bool HasGuaranteeAgainst(string @namespace, string other)
     {
-        var queue = NodeOf(@namespace);
-        while (queue is { Settings.Guarantee.IsEmpty: true }) queue = queue.Parent;
-        return queue?.Contains(NodeOf(other)) == false;
+        return NodeOf(@namespace)?.NearestGuaranteed?.Contains(NodeOf(other)) == false;
 
         QueueNode? NodeOf(string name) => _queueNameOf.TryGetValue(name, out var known) ? Tree.Find(known) : null;
     }

@@ -11,6 +11,7 @@ internal sealed class QueueShares
 {
     private readonly ClusterState _state;
     private readonly Dictionary<PodQueue, Coverage<ScheduledPod>> _coverages = [];
+    private ILookup<QueueNode, (int Resource, double Share)>? _caps;
 
     public QueueShares(ClusterState state)
     {
@@ -61,8 +62,9 @@ internal sealed class QueueShares
         if (queue.Node is not { } node) return null;
         if (!_coverages.TryGetValue(queue, out var coverage))
         {
+            if (_state.IsolatesTenants) _caps ??= CoverageCaps.Of(_state.Queues.Tree, Demands, Entitled);
             coverage = new(_state.Queues.Tree, node, Entitled.GetValueOrDefault(node).Share, queue.Assigned
-                .Where(pod => !pod.IsTerminating).Select(pod => (pod, pod.Class, pod.Priority)));
+                .Where(pod => !pod.IsTerminating).Select(pod => (pod, pod.Class, pod.Priority)), _caps?[node]);
             _coverages.Add(queue, coverage);
         }
 

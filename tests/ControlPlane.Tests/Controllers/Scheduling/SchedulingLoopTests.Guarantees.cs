@@ -66,6 +66,26 @@ public sealed partial class SchedulingLoopTests
         await AdvanceUntil(() => Stopped() is ["a 30"]);
     }
 
+    [Fact]
+    public async Task A_backlog_for_another_resource_does_not_cover_borrowed_capacity()
+    {
+        Borrow(isIsolated: true, "guarantee", cpu: 2, "a", "b");
+        var spec = Given.Requesting("8Gi").Replace("cpu", "memory");
+        for (var number = 0; number < 8; number++) AddPod($"m{number}", spec);
+        StartWithGoldPods(1);
+        Assert.Equal(["b 30"], await UntilStoppedAsync(count: 1));
+    }
+
+    [Fact]
+    public async Task A_pod_beyond_the_guarantee_does_not_keep_those_behind_it_from_capping_a_grace_period()
+    {
+        Borrow(isIsolated: true, "guarantee", cpu: 2, "a");
+        _api.Delete(new(Pod.Resource, "ns", "a"), new());
+        _api.Create(Pod.Resource, Of("gold", Given.PodDocument("big", Given.Requesting("3"))));
+        StartWithGoldPods(1);
+        await AdvanceUntil(() => Stopped() is ["a 30"]);
+    }
+
     // Fills one node for each pod.
     private void Borrow(bool isIsolated, string setting, int cpu, params string[] pods)
     {
