@@ -20,6 +20,7 @@ internal sealed class IngressRoutes
         var servicesByName = services.ToDictionary(service => (service.Metadata.Namespace, service.Metadata.Name));
         var slicesByService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         var upstreams = new Dictionary<(string?, IngressServiceBackend?), Lazy<Upstream>>();
+        foreach (var (name, owner) in claims.Owners) _hosts[name] = new(owner);
         foreach (var ingress in claims.Admitted)
         {
             var @namespace = ingress.Metadata.Namespace;
@@ -31,7 +32,7 @@ internal sealed class IngressRoutes
                 .ToLookup(one => one.Host, one => one.Secret);
             foreach (var name in ingress.Hosts.Where(name => claims.Serves(ingress, name)))
             {
-                if (!_hosts.TryGetValue(name, out var host)) _hosts[name] = host = new(@namespace);
+                var host = _hosts[name];
                 host.Secrets.Add(secrets);
                 if (ingress.Spec.DefaultBackend is { } fallback) host.Default ??= UpstreamOf(@namespace, fallback);
                 foreach (var path in rules[name].SelectMany(rule => rule.Http?.Paths ?? []))

@@ -31,7 +31,6 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, Networ
             .Where(one => _owners.GetValueOrDefault(one.Port) == $"{one.Service}").Distinct()
             .ToDictionary(one => one.Port, one => one.Service);
         var (errors, open) = (new Dictionary<ObjectName, string>(), new HashSet<(byte, int)>());
-        var granted = new Dictionary<string, string>();
         foreach (var (service, rules) in wanted)
         {
             var error = rules.Select(rule => owners.GetValueOrDefault(NameOf(rule), service) is var owner
@@ -46,12 +45,12 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, Networ
             foreach (var rule in rules)
             {
                 owners[NameOf(rule)] = service;
-                granted[NameOf(rule)] = $"{service}";
                 if (NeedsSocket(rule)) open.Add(KeyOf(rule));
             }
         }
 
-        cache.PortOwners = _owners = granted;
+        // A Service with an error stays the owner of its earlier ports, or its clients would reach another namespace.
+        cache.PortOwners = _owners = owners.ToDictionary(one => one.Key, one => $"{one.Value}");
         await CloseAsync([.. _sockets.Keys.Where(key => !open.Contains(key))]);
         return errors;
     }

@@ -50,15 +50,25 @@ public sealed class IngressClaims
         }
 
         Admitted = [.. served.Where(ingress => !IsOverBudget(ingress))];
-        AssignHosts(from ingress in Admitted
-                    from host in ingress.Hosts
-                    where IsAvailableTo(ingress.Metadata.Namespace, host)
-                    orderby !WasServing(ingress, host)
-                    select (ingress.Metadata.Namespace, host));
+
+        // An Ingress that outgrows the budget keeps its hosts, or a waiting namespace would get their requests for
+        // good. The bound keeps the record within the size of an annotation.
+        var kept = served.Where(IsOverBudget).GroupBy(one => one.Metadata.Namespace).SelectMany(ingresses => ingresses
+            .SelectMany(HostsOf).Where(one => WasServing(one.Ingress, one.Host)).Take(SizeMax));
+        AssignHosts(from one in Admitted.SelectMany(HostsOf).Concat(kept)
+                    where IsAvailableTo(one.Ingress.Metadata.Namespace, one.Host)
+                    orderby !WasServing(one.Ingress, one.Host)
+                    select (one.Ingress.Metadata.Namespace, one.Host));
+
+        static IEnumerable<(IngressView Ingress, string Host)> HostsOf(IngressView ingress) =>
+            ingress.Hosts.Select(host => (ingress, host));
     }
 
     /// <summary>The Ingresses that fit their budget, oldest first.</summary>
     public IReadOnlyList<IngressView> Admitted { get; }
+
+    /// <summary>The namespace of each host, including those that an Ingress beyond its budget keeps.</summary>
+    public IReadOnlyDictionary<string, string?> Owners => _owners;
 
     /// <summary>Applies the rules of tenant isolation if that feature is enabled, and otherwise those of age.</summary>
     /// <param name="served">The result of <see cref="BuiltInIngress.Select"/>.</param>
@@ -101,9 +111,10 @@ public sealed class IngressClaims
     }
 
     /// <summary>Returns the Leases that record this outcome. Without tenant isolation there are none.</summary>
-    public IEnumerable<Lease> Records() => (_isIsolated ? Admitted : []).GroupBy(one => one.Metadata.Namespace!)
-        .Select(ingresses => ClaimRecord.For(ingresses.Key, ingresses.SelectMany(
-            one => one.Hosts.Where(host => Serves(one, host)).Append(UidClaimOf(one)).Append(SizeClaimOf(one)))));
+    public IEnumerable<Lease> Records() => !_isIsolated ? [] : Admitted
+        .SelectMany(one => new[] { UidClaimOf(one), SizeClaimOf(one) }, (one, claim) => (one.Metadata.Namespace, claim))
+        .Concat(_owners.Select(owner => (Namespace: owner.Value, claim: owner.Key)))
+        .GroupBy(one => one.Namespace!, one => one.claim, ClaimRecord.For);
 
     private static int SizeOf(IngressView ingress) => 1
         + (ingress.Spec.Rules?.Sum(rule => 1 + (rule.Http?.Paths?.Count ?? 0)) ?? 0)
@@ -112,7 +123,8 @@ public sealed class IngressClaims
     // No host contains a slash.
     private static string UidClaimOf(IngressView ingress) => $"{ingress.Metadata.Uid}/";
 
-    private static string SizeClaimOf(IngressView ingress) => $"{ingress.Metadata.Uid}/{SizeOf(ingress)}";
+    private static string SizeClaimOf(IngressView ingress) =>
+        $"{ingress.Metadata.Uid}/{SizeOf(ingress)}/{string.Join('/', ingress.SecretNames)}";
 
     private static void Add(Dictionary<string, HashSet<string?>> sets, string key, string? @namespace)
     {

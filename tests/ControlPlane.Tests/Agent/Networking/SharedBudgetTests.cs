@@ -134,6 +134,21 @@ public sealed class SharedBudgetTests : IDisposable
             Assert.Single(await restarted.SetAsync([(old, rules), (young, rules)])));
     }
 
+    [Fact]
+    public async Task A_load_balancer_that_adds_an_unavailable_port_loses_no_port_to_another()
+    {
+        var (blue, red) = (new ObjectName("blue", "web"), new ObjectName("red", "web"));
+        var rule = new DnatRule(IPAddress.Loopback, DnatRule.Tcp, 9000, []) { PortUse = LoadBalancerUse.BoundByPod };
+        await using var ports = new LoadBalancerPorts(one => one.Port == 9001, Cache, TimeProvider.System);
+        Assert.Equal([red], (await ports.SetAsync([(blue, [rule]), (red, [rule])])).Keys);
+        for (var pass = 0; pass < 2; pass++)
+        {
+            Assert.Equal(2, (await ports.SetAsync([(blue, [rule, rule with { Port = 9001 }]), (red, [rule])])).Count);
+        }
+
+        Assert.Equal([red], (await ports.SetAsync([(blue, [rule]), (red, [rule])])).Keys);
+    }
+
     private NodeBudgets Isolated()
     {
         var budgets = new NodeBudgets(Cache);

@@ -96,6 +96,30 @@ public sealed class IngressControllerTests
     }
 
     [Fact]
+    public void An_Ingress_that_outgrows_the_budget_loses_no_host_to_another_namespace()
+    {
+        Apply(IngressOf("blue", "web", age: 2, "shop.test"), IngressOf("red", "web", age: 1, "shop.test", ""));
+        Apply(IngressOf("blue", "web", age: 2, [.. Enumerable.Repeat("shop.test", 2500)]));
+        Assert.Null(new IngressRoutes(Claims(), [], []).Match("shop.test", "/"));
+        Apply(IngressOf("blue", "web", age: 2, "shop.test"));
+        Assert.True(HasAddress("blue", "web"));
+    }
+
+    [Fact]
+    public void An_Ingress_that_names_more_Secrets_at_the_same_size_displaces_no_other()
+    {
+        var (old, young) = (IngressOf("red", "old", age: 2, "old.test"), IngressOf("red", "young", age: 1, "y.test"));
+        Apply(WithTls(old, _ => "shared"), WithTls(young, number => $"young{number}"));
+        Apply(WithTls(old, number => $"old{number}"));
+        Assert.Equal((false, true), (HasAddress("red", "old"), HasAddress("red", "young")));
+
+        static IngressView WithTls(IngressView one, Func<int, string> nameOf) => one with
+        {
+            Spec = one.Spec with { Tls = [.. Enumerable.Range(0, 300).Select(n => new IngressTls(null, nameOf(n)))] },
+        };
+    }
+
+    [Fact]
     public void The_status_lists_only_a_ready_proxy_that_is_not_being_removed()
     {
         Apply(ProxyPod(isReady: false), IngressOf("blue", "web", age: 1, "a.test"));
