@@ -1,17 +1,16 @@
 using System.Text;
-using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Volumes;
 
 /// <summary>
-/// Computes the token files of projected volumes, and adds the default token volume to pods. Kubernetes stores that
-/// volume in every pod; here only the agent knows it (ADR 87).
+/// Computes the token files of projected volumes, and provides the default token, whether or not the pod's spec shows
+/// its volume (ADR 87).
 /// </summary>
 internal static class TokenVolumes
 {
-    public const string MountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
+    public const string MountPath = DefaultTokenVolume.MountPath;
 
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
@@ -23,7 +22,7 @@ internal static class TokenVolumes
         {
             Sources =
             [
-                new() { ServiceAccountToken = new("token", ExpirationSeconds: 3607) },
+                new() { ServiceAccountToken = new("token", ExpirationSeconds: DefaultTokenVolume.ExpirationSeconds) },
                 new()
                 {
                     DownwardAPI = new()
@@ -39,6 +38,21 @@ internal static class TokenVolumes
     public static bool IsWantedBy(Pod pod, Container container) => pod.Spec.AutomountServiceAccountToken != false
         && !pod.Spec.EphemeralContainers.Any(ephemeral => ephemeral.Name == container.Name)
         && !container.VolumeMounts.Any(mount => HidesDefault(pod, mount));
+
+    /// <summary>
+    /// Removes the mount that admission added, so that <see cref="Default"/> takes its place. That volume needs no
+    /// ConfigMap, and is optional for a host process.
+    /// </summary>
+    public static Container WithoutAdmittedMount(Pod pod, Container container)
+    {
+        if (!pod.Spec.Volumes.Any(DefaultTokenVolume.IsUnchanged)) return container;
+        var without = container with
+        {
+            VolumeMounts = container.VolumeMounts.RemoveAll(mount =>
+                mount is { Name: DefaultTokenVolume.Name, MountPath: MountPath, SubPath: null, SubPathExpr: null }),
+        };
+        return IsWantedBy(pod, without) ? without : container;
+    }
 
     /// <summary>Returns copies of a pod and one of its containers that have the default volume.</summary>
     public static (Pod, Container) AddDefault(Pod pod, Container container) =>
@@ -74,15 +88,9 @@ internal static class TokenVolumes
         return (files, refreshAt);
     }
 
-    // Either the pod mounts its own volume there, or the mount point cannot be created.
-    private static bool HidesDefault(Pod pod, VolumeMount mount)
-    {
-        var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(mount.MountPath, "/"));
-        if (target.StartsWith("/run", StringComparison.Ordinal)) target = "/var" + target;
-        return target == MountPath || (MountTable.Contains(target, MountPath) && (mount.ReadOnly == true
-            || pod.Spec.Volumes.Any(volume => volume.Name == mount.Name
-                && (ProjectedFiles.IsProjected(volume) || volume.PersistentVolumeClaim?.ReadOnly == true))));
-    }
+    private static bool HidesDefault(Pod pod, VolumeMount mount) => DefaultTokenVolume.IsHiddenBy(mount.MountPath,
+        mount.ReadOnly == true || pod.Spec.Volumes.Any(volume => volume.Name == mount.Name
+            && (ProjectedFiles.IsProjected(volume) || volume.PersistentVolumeClaim?.ReadOnly == true)));
 
     private static long? CommonUserOf(Pod pod) => pod.Spec.InitContainers.Concat(pod.Spec.Containers)
         .Select(container => container.SecurityContext?.RunAsUser ?? pod.Spec.SecurityContext?.RunAsUser)

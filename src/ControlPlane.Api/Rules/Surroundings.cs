@@ -17,4 +17,11 @@ public sealed record Surroundings(
     Func<ResourceDescriptor, string?, string, JsonObject?> Find,
     Func<ResourceDescriptor, ReadOnlyMemory<byte>, IEnumerable<JsonObject>> Having,
     int NotReadyTolerationSeconds,
-    int UnreachableTolerationSeconds);
+    int UnreachableTolerationSeconds)
+{
+    /// <summary>Whether a pod's <c>runtimeClassName</c> must name a RuntimeClass, instead of a handler.</summary>
+    public bool RequiresRuntimeClass { get; init; }
+
+    /// <summary>If admission runs again because webhooks changed the object, what they were given.</summary>
+    public JsonNode? BeforeWebhooks { get; init; }
+}

@@ -47,6 +47,7 @@ internal sealed class AdmissionChain(PipelineContext context, ImmutableArray<Adm
         var before = request.Object?.DeepClone();
         foreach (var plugin in For(request.Target)) await plugin.MutateAsync(request, cancellationToken);
         if (JsonNode.DeepEquals(before, request.Object)) return;
+        request.BeforeWebhooks = before;
         // As in Kubernetes, an injected container gets the same defaults as the others.
         request.Normalize();
         Mutate(request);

@@ -59,6 +59,9 @@ internal class AdmissionRequest(AdmissionTarget target, Caller caller, StoreView
     /// <summary>Whether the built-in mutations have run once, so that the object is no longer the client's.</summary>
     public bool IsMutated { get; set; }
 
+    /// <summary>The object before external mutations, or null if none has changed it.</summary>
+    public JsonNode? BeforeWebhooks { get; set; }
+
     /// <summary>For a pod that accepts an offer, the writes of the pods that precede it. Otherwise null.</summary>
     public TransactionBuilder? OfferTransaction { get; init; }
 

@@ -47,9 +47,14 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
     private static Surroundings SurroundingsOf(AdmissionRequest request, NodeLossTimes nodeLoss)
     {
         var view = request.View;
-        var isFast = request.Resource is { Plural: "pods", Group: "" } && view.IsEnabled(ClusterFeature.FastRecovery);
+        var isPod = request.Resource is { Plural: "pods", Group: "" };
+        var isFast = isPod && view.IsEnabled(ClusterFeature.FastRecovery);
         return new(Find, Having, nodeLoss.NotReadyTolerationSeconds,
-            isFast ? FastRecovery.TolerationSeconds(request.Object!, nodeLoss) : nodeLoss.UnreachableTolerationSeconds);
+            isFast ? FastRecovery.TolerationSeconds(request.Object!, nodeLoss) : nodeLoss.UnreachableTolerationSeconds)
+        {
+            RequiresRuntimeClass = isPod && view.IsEnabled(ClusterFeature.RuntimeClasses),
+            BeforeWebhooks = request.BeforeWebhooks,
+        };
 
         JsonObject? Find(ResourceDescriptor resource, string? @namespace, string name) =>
             view.Find(resource, @namespace, name) is { } record ? StoredObjects.ToDocument(record) : null;

@@ -27,8 +27,11 @@ internal static partial class StoredForms
         JsonObject members => members.SelectMany(one => Leaves(one.Value, $"{path}.{one.Key}"))
             .DefaultIfEmpty(new(path, "{}")),
         JsonArray items => items.SelectMany((item, index) => Leaves(item, $"{path}.{index}")),
-        _ => [new(path, node.ToJsonString())],
+        _ => [new(path, TokenVolumeSuffix().Replace(node.ToJsonString(), "generated"))],
     };
+
+    [GeneratedRegex("(?<=^\"kube-api-access-)[a-z0-9]{5}")]
+    private static partial Regex TokenVolumeSuffix();
 
     [GeneratedRegex(@"^\.metadata\.(uid|creationTimestamp|resourceVersion|managedFields\.\d+\.time)$"
         + @"|(?<!f:\w*)(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid|TransitionTime)$")]

@@ -42,6 +42,11 @@ spec:
     command: [sh, -c, 'sleep 2; x=x; while :; do x=$x$x; done']
     resources: {limits: {memory: 30Mi, cpu: 500m}}
 ---
+apiVersion: node.k8s.io/v1
+kind: RuntimeClass
+metadata: {name: unknown}
+handler: unknown
+---
 apiVersion: v1
 kind: Pod
 metadata: {name: walled}

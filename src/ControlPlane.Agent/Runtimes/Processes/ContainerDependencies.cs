@@ -24,6 +24,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
     {
         // The ingress proxy can use its token volume without a mount.
         var getsVolumes = image is not null || IngressProxyLaunch.AppliesTo(pod);
+        container = TokenVolumes.WithoutAdmittedMount(pod, container);
         if (reader.Tokens is not null && TokenVolumes.IsWantedBy(pod, container)
             && (getsVolumes || CanMountTokenOnHost(pod)))
         {

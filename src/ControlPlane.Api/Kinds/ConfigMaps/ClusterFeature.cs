@@ -25,8 +25,11 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature TenantIsolation { get; } =
         new("tenant-isolation", "Keep one namespace from taking shared rules, ports, hosts or guaranteed capacity");
 
+    public static ClusterFeature RuntimeClasses { get; } =
+        new("runtime-classes", "Reject new pods whose runtimeClassName names no RuntimeClass");
+
     public static IReadOnlyList<ClusterFeature> All { get; } =
-        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation];
+        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
     public bool IsEnabledIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";

@@ -22,12 +22,17 @@ public static class RuntimeClassAdmission
         ? ""
         : pod.Annotations?.GetValueOrDefault(HandlerAnnotation) ?? runtimeClassName;
 
-    /// <exception cref="ApiException">403 if the pod's overhead or node selector conflicts with its class.</exception>
+    /// <exception cref="ApiException">403 if a required class is missing, or the pod conflicts with it.</exception>
     internal static void Admit(JsonObject pod, ResourceDescriptor pods, Surroundings others)
     {
         var spec = pod.ObjectOrNew("spec");
         if (!spec.TryGetText(out var name, "runtimeClassName")) return;
-        if (others.Find(Resource, null, name) is not { } runtimeClass) return;
+        if (others.Find(Resource, null, name) is not { } runtimeClass)
+        {
+            if (!others.RequiresRuntimeClass) return;
+            throw Rejected($"RuntimeClass \"{name}\" not found; create it, or remove spec.runtimeClassName");
+        }
+
         pod.Metadata().ObjectOrNew("annotations")[HandlerAnnotation] = runtimeClass.Text("handler");
         var overhead = runtimeClass.At("overhead", "podFixed");
         if (spec.Has("overhead") && !JsonNode.DeepEquals(spec["overhead"], overhead))
