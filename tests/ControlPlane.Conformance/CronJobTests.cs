@@ -3,11 +3,9 @@ namespace ControlPlane.Conformance;
 /// <summary>A CronJob's next run times in kubectl, and validation of the annotations that affect them.</summary>
 public sealed class CronJobTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task The_next_runs_appear_in_the_wide_table_and_in_describe(string version)
+    public async Task The_next_runs_appear_in_the_wide_table(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "cron-" + version.Replace('.', '-');
@@ -21,12 +19,8 @@ public sealed class CronJobTests(DevServer server) : IClassFixture<DevServer>
         var wide = await RunAsync("get", "cronjob", "-o", "wide");
         Assert.Contains("NEXT RUNS", wide);
         Assert.Matches(Times, wide);
-        var described = await Eventually.BecomesAsync(
-            () => RunAsync("describe", "cronjob", "yearly"), shown => shown.Contains("+01:00"), Deadline);
-        Assert.Matches(@"Annotations:\s+controlplane\.dev/next-runs: " + Times, described);
 
         await RunAsync("patch", "cronjob", "yearly", "-p", """{"spec":{"suspend":true}}""");
-        await Eventually.BecomesAsync(
-            () => RunAsync("describe", "cronjob", "yearly"), shown => !shown.Contains("next-runs"), Deadline);
+        Assert.DoesNotMatch(Times, await RunAsync("get", "cronjob", "-o", "wide"));
     }
 }

@@ -11,6 +11,9 @@ internal static class WriteTraces
     // The annotation is added after validation, so it must leave the object below the limit of 256 KiB.
     private const int AnnotationLengthMax = 80_000;
 
+    // The Kubernetes provider of Terraform and OpenTofu reports any annotation that it did not write as drift.
+    private const string TerraformManager = "HashiCorp";
+
     public static readonly ActivitySource Source = new("ControlPlane.ApiServer");
 
     /// <summary>Starts a child of the current span. Returns null outside a sampled trace.</summary>
@@ -23,7 +26,8 @@ internal static class WriteTraces
     {
         if (!Source.HasListeners() || Activity.Current is not { Recorded: true } span
             || document.Number("metadata", "generation") == existing.Number("metadata", "generation")
-            || document.At("metadata", "annotations")?.ToJsonString().Length > AnnotationLengthMax)
+            || document.At("metadata", "annotations")?.ToJsonString().Length > AnnotationLengthMax
+            || document.Items("metadata", "managedFields").Any(entry => entry.Text("manager") == TerraformManager))
         {
             return;
         }

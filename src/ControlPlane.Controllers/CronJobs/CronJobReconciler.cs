@@ -28,11 +28,8 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         var active = jobs.Where(job => !job.IsFinished && !job.Metadata.IsBeingDeleted).ToList();
         PruneHistory(plan, resource, jobs);
         var clock = resource.Metadata.IsBeingDeleted ? null : ClockOf(plan, resource);
-        var nextRuns = clock?.Preview(world.Now);
-        // The annotation lists a slot until the first reconcile after it. Only that reconcile records events about the
-        // slot.
-        var isReported = nextRuns == Annotation(resource, CronClock.NextRunsAnnotation);
-        var lastScheduled = clock is null ? null : Start(plan, resource, clock, active, world, isReported);
+        var lastScheduled = clock is null ? null : Start(plan, resource, clock, active, world);
+        // Also removes the annotation that earlier releases wrote.
         plan.SetStatus(resource, resource with
         {
             Status = new()
@@ -41,7 +38,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
                 LastScheduleTime = lastScheduled ?? resource.Status.LastScheduleTime,
                 LastSuccessfulTime = LastSuccess(resource, jobs),
             },
-        }, new Dictionary<string, string?> { [CronClock.NextRunsAnnotation] = nextRuns });
+        }, new Dictionary<string, string?> { [CronClock.NextRunsAnnotation] = null });
         // Record after the status update that drops these Jobs, so that each completion is reported once.
         RecordFinishedJobs(plan, resource, jobs);
         return plan;
@@ -68,18 +65,9 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         return CronClock.Of(cronJob, schedule, zone);
     }
 
-    private static string? Annotation(CronJob cronJob, string name) =>
-        cronJob.Metadata.Annotations?.GetValueOrDefault(name);
-
     // Returns the new lastScheduleTime, or null.
-    private static DateTimeOffset? Start(
-        Plan plan, CronJob cronJob, CronClock clock, List<Job> active, World world, bool isReported)
+    private static DateTimeOffset? Start(Plan plan, CronJob cronJob, CronClock clock, List<Job> active, World world)
     {
-        void RecordEvent(string type, string reason, string message)
-        {
-            if (!isReported) plan.Event(cronJob, type, reason, message);
-        }
-
         if (clock.Next(world.Now) is { } next) plan.RequeueAfter(next - world.Now);
         var missed = DueSlots.PolicyOf(cronJob.Metadata, cronJob.Spec.ConcurrencyPolicy);
         var last = cronJob.Status.LastScheduleTime;
@@ -96,22 +84,20 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
 
         if (slots.HasManyMissed)
         {
-            RecordEvent(
-                "Warning", "TooManyMissedTimes",
+            plan.Event(cronJob, "Warning", "TooManyMissedTimes",
                 "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");
         }
 
         if (slots.IsTooLate)
         {
             var time = slot.ToString("ddd, dd MMM yyyy HH:mm:ss '+0000'", CultureInfo.InvariantCulture);
-            RecordEvent("Warning", "MissSchedule", $"Missed scheduled time to start a job: {time}");
+            plan.Event(cronJob, "Warning", "MissSchedule", $"Missed scheduled time to start a job: {time}");
             return null;
         }
 
         if (active.Count > 0 && cronJob.Spec.ConcurrencyPolicy == "Forbid")
         {
-            RecordEvent(
-                "Normal", "JobAlreadyActive",
+            plan.Event(cronJob, "Normal", "JobAlreadyActive",
                 "Not starting job because prior execution is running and concurrency policy is Forbid");
             return null;
         }

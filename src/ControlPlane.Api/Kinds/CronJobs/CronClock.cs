@@ -23,7 +23,7 @@ public sealed class CronClock(CronSchedule schedule, TimeZoneInfo zone, string? 
     public const string MissedRunsAnnotation = "controlplane.dev/missed-runs";
 
     /// <summary>
-    /// Set by the controller for <c>kubectl describe</c>: the next runs, as formatted by <see cref="Preview"/>.
+    /// Earlier releases stored <see cref="Preview"/> here. The controller removes it, because tools report it as drift.
     /// </summary>
     public const string NextRunsAnnotation = "controlplane.dev/next-runs";
 
