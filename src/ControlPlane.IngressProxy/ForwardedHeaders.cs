@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Client;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.IngressProxy;
@@ -11,7 +12,7 @@ internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted)
     public static ForwardedHeaders Of(IEnumerable<IngressClassView> classes) => new(
     [
         .. classes.Where(one => one.IsBuiltIn).SelectMany(one => one.TrustedProxies)
-            .Select(text => IPNetwork.TryParse(text, out var range) ? range : (IPNetwork?)null).OfType<IPNetwork>(),
+            .Select(ApiAddresses.Range).OfType<IPNetwork>(),
     ]);
 
     public void AddTo(HeaderList headers, HttpContext context)

@@ -14,6 +14,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
@@ -196,7 +197,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         var address = listener.Address;
         var nodeAddress = node.Status.Addresses.FirstOrDefault(one => one.Type == "InternalIP")?.Address;
         var isWildcard = address.Address.Equals(IPAddress.Any) || address.Address.Equals(IPAddress.IPv6Any);
-        if (isWildcard && IPAddress.TryParse(nodeAddress, out var parsed)) address = new(parsed, address.Port);
+        if (isWildcard && ApiAddresses.Address(nodeAddress) is { } parsed) address = new(parsed, address.Port);
         return $"{address} {listener.Error}".TrimEnd();
     }
 

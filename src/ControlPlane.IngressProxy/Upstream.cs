@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Client;
 
 namespace ControlPlane.IngressProxy;
 
@@ -24,9 +25,8 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
                 where (target.Name ?? "") == (port.Name ?? "") && target.Port is > 0 and <= IPEndPoint.MaxPort
                 from endpoint in slice.Endpoints
                 where isWanted(endpoint.Conditions)
-                from address in endpoint.Addresses.Take(1)
-                where IPAddress.IsValid(address)
-                select new IPEndPoint(IPAddress.Parse(address), target.Port)).Distinct(),
+                from address in endpoint.Addresses.Take(1).Select(ApiAddresses.Address).OfType<IPAddress>()
+                select new IPEndPoint(address, target.Port)).Distinct(),
         ];
 
         return new(Select(state => state?.Ready != false),

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Net;
-using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
@@ -9,6 +8,7 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -219,10 +219,10 @@ internal sealed class HostNetworking(
     public HostInfo AsSeenFrom(PodNetwork network, HostInfo node)
     {
         node = node with { PodAddress = network.Address.ToString() };
-        if (_range is not { } range || node.ApiPort is not { } port || !IPAddress.TryParse(node.ApiHost, out var host)
-            || !IPAddress.IsLoopback(host)) return node;
+        if (_range is not { } range || node.ApiPort is not { } port
+            || ApiAddresses.Address(node.ApiHost) is not { } host || !IPAddress.IsLoopback(host)) return node;
         const int httpsPort = 443;
-        var address = IPAddress.Parse(_cluster.ApiAddress);
+        var address = ApiAddresses.Address(_cluster.ApiAddress)!;
         try
         {
             _rules.Set("api", range, [new(address, DnatRule.Tcp, httpsPort, [new(host, port)])]);
@@ -305,7 +305,7 @@ internal sealed class HostNetworking(
 
     private void ApplyClusterPods()
     {
-        var pods = ImmutableArray.CreateRange(_cluster.Pods, range => IPNetwork.Parse(range.ToString()));
+        var pods = ImmutableArray.CreateRange(_cluster.Pods, range => ApiAddresses.Range(range.ToString())!.Value);
         _firewall.ClusterPodCidrs = pods;
         _rules.SetClusterPodCidrs(pods);
     }
@@ -371,6 +371,5 @@ internal sealed class HostNetworking(
 
     // Only IPv4 ranges with usable host addresses are supported.
     private static IPNetwork? Parse(string? text) =>
-        IPNetwork.TryParse(text, out var range) && range.BaseAddress.AddressFamily == AddressFamily.InterNetwork
-            && range.PrefixLength is >= 8 and <= 30 ? range : null;
+        ApiAddresses.Ipv4Range(text) is { PrefixLength: >= 8 and <= 30 } range ? range : null;
 }

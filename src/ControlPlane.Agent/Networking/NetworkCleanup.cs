@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -53,7 +54,8 @@ internal static class NetworkCleanup
         var addresses = (cache.Services ?? []).Select(service => service.Spec.ClusterIP)
             .Append(cache.Ranges.ApiAddress).Append($"{HostNetworking.SavedPodCidr(data)?.BaseAddress}");
         using var socket = NetlinkSocket.ForRoutes();
-        foreach (var route in addresses.Select(address => Ipv4Cidr.TryParse($"{address}/32")).OfType<IPNetwork>())
+        foreach (var route in addresses.Select(ApiAddresses.ClusterIP).OfType<IPAddress>()
+            .Select(address => new IPNetwork(address, 32)))
         {
             // Add it first, so that deleting it cannot fail.
             socket.SetLocalRoute(route, isLocal: true);

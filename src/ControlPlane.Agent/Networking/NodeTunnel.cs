@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.NetworkInformation;
-using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -51,9 +51,9 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
         foreach (var node in nodes.OrderBy(node => node.Metadata.CreationTimestamp))
         {
             var reported = node.Status.Addresses.FirstOrDefault(address => address.Type == "InternalIP")?.Address;
-            if (IPNetwork.TryParse(node.Spec.PodCIDR, out var range) && range != own
+            if (ApiAddresses.Range(node.Spec.PodCIDR) is { } range && range != own
                 && cluster.IsNodeRange(node.Spec.PodCIDR)
-                && IPAddress.TryParse(reported, out var address) && address.AddressFamily == AddressFamily.InterNetwork
+                && ApiAddresses.Ipv4Address(reported) is { } address
                 && !address.Equals(nodeAddress) && !IPAddress.IsLoopback(address))
             {
                 peers.TryAdd(range, address);

@@ -3,6 +3,7 @@ using System.Net;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -116,14 +117,14 @@ internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
 
     private static AddressInterval? IntervalOf(string? cidr)
     {
-        if (Ipv4Cidr.TryParse(cidr) is not { } range) return null;
+        if (ApiAddresses.Ipv4Range(cidr) is not { } range) return null;
         var first = NumberOf(range.BaseAddress);
         return new(first, (uint)(first + (1L << 32 - range.PrefixLength) - 1));
     }
 
     private static List<uint> AddressesOf(IEnumerable<Pod> pods) => [.. pods.Select(AddressOf).Distinct().Order()];
 
-    private static uint AddressOf(Pod pod) => NumberOf(IPAddress.Parse(pod.Status.PodIP!));
+    private static uint AddressOf(Pod pod) => NumberOf(ApiAddresses.Address(pod.Status.PodIP)!);
 
     private static uint NumberOf(IPAddress address) => BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes());
 }

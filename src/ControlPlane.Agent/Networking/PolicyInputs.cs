@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -14,7 +15,7 @@ internal sealed record PolicyInputs(
 
     /// <summary>Returns the fields that policies use, or null if the pod has no IPv4 address of its own.</summary>
     public static Pod? Trim(Pod? pod) => pod is { IsFinished: false } && pod.Status.PodIP != pod.Status.HostIP
-        && Ipv4Cidr.TryParse($"{pod.Status.PodIP}/32") is { } own ? WithAddress(pod, own.BaseAddress) : null;
+        && ApiAddresses.Ipv4Address(pod.Status.PodIP) is { } own ? WithAddress(pod, own) : null;
 
     /// <summary>Like <see cref="Trim"/>, for a local pod whose address may not be in its status yet.</summary>
     public static Pod WithAddress(Pod pod, IPAddress address)

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Net;
-using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -42,13 +42,13 @@ internal sealed class ServiceDnatRules
         {
             // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
             _sources = [.. (spec.LoadBalancerSourceRanges ?? [])
-                .Select(text => Ipv4Cidr.TryParse(text) ?? new(IPAddress.Any, 32))];
+                .Select(text => ApiAddresses.Ipv4Range(text) ?? new(IPAddress.Any, 32))];
             foreach (var port in spec.Ports) Add(port, [nodeAddress], port.Port, spec.ExternalTrafficPolicy);
         }
         // Headless and ExternalName Services have no cluster IP.
-        else if (service.IsProxied && ParseIpv4(spec.ClusterIP) is { } address)
+        else if (service.IsProxied && ApiAddresses.ClusterIP(spec.ClusterIP) is { } address)
         {
-            IPAddress?[] others = [.. (external?.Allowed(spec.ExternalIPs ?? []) ?? []).Select(IPAddress.Parse)];
+            IPAddress?[] others = [.. (external?.Allowed(spec.ExternalIPs ?? []) ?? []).Select(ApiAddresses.Address)];
             foreach (var port in spec.Ports)
             {
                 if (others.Length > 0) Add(port, others, port.Port, spec.ExternalTrafficPolicy);
@@ -85,10 +85,6 @@ internal sealed class ServiceDnatRules
 
         return fitting == 0 ? [] : RulesOf(fitting);
     }
-
-    private static IPAddress? ParseIpv4(string? text) =>
-        IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetwork
-            ? address : null;
 
     private void Add(ServicePort port, IPAddress?[] addresses, int number, string? policy)
     {
@@ -154,7 +150,7 @@ internal sealed class ServiceDnatRules
         {
             var all = (
                 from endpoint in slice.Endpoints
-                let address = ParseIpv4(endpoint.Addresses.FirstOrDefault())
+                let address = ApiAddresses.Ipv4Address(endpoint.Addresses.FirstOrDefault())
                 where address is not null
                 select (Address: address, IsLocal: endpoint.NodeName == node, endpoint.Conditions)).ToList();
             var ready = all.FindAll(one => one.Conditions?.Ready != false);

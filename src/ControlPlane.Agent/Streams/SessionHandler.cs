@@ -5,6 +5,7 @@ using System.Text.Json;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Wire;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Streams;
 
@@ -72,8 +73,8 @@ internal sealed class SessionHandler(PodRunner runner, IContainerAccess? access,
     // The address comes from an object's status. As in Kubernetes, reject link-local addresses, which would expose
     // cloud metadata.
     private static IPAddress AddressOf(SessionRequest request) =>
-        IPAddress.TryParse(request.Address, out var address) && address.GetAddressBytes() is [_, _, _, _] and var bytes
-            && bytes is not ([169, 254, ..] or [0 or >= 224, ..])
+        ApiAddresses.Ipv4Address(request.Address) is { } address
+            && address.GetAddressBytes() is not ([169, 254, ..] or [0 or >= 224, ..])
             ? address
             : throw new RejectedException(400, "BadRequest", $"address \"{request.Address}\" is not allowed");
 

@@ -16,9 +16,9 @@ internal static partial class StringFormats
         "date-time" or "datetime" => text.Length > 10 && IsDate(text[..10]) && Time().IsMatch(text.AsSpan(10)),
         "date" => IsDate(text),
         "duration" => CelTimeFormat.TryReadSchemaDuration(text, out _),
-        "ipv4" => text.Contains('.') && NetworkAddress.TryParse(WithoutLeadingZeros(text), out _),
+        "ipv4" => text.Contains('.') && NetworkAddress.Read(text) is not null,
         "ipv6" => text.Contains(':') && NetworkAddress.TryParse(text, out _),
-        "cidr" => NetworkRange.TryParse(WithoutLeadingZeros(text), out _),
+        "cidr" => NetworkRange.Read(text) is not null,
         "uri" => text == "*" || WebUrl.TryParse(text) is not null,
         "email" => Email().IsMatch(text),
         "hostname" => IsHostname(text),
@@ -43,9 +43,6 @@ internal static partial class StringFormats
     private static bool IsDate(string text) => DateOnly.TryParseExact(
         text.StartsWith("0000", StringComparison.Ordinal) ? "2" + text[1..] : text,
         "yyyy-MM-dd", CultureInfo.InvariantCulture, DateTimeStyles.None, out _);
-
-    private static string WithoutLeadingZeros(string text) =>
-        text.Contains(':') ? text : LeadingZeros().Replace(text, "");
 
     // A single-label name may have a hyphen only as its second character. The last of several labels must be all
     // letters.
@@ -77,9 +74,6 @@ internal static partial class StringFormats
 
     [GeneratedRegex(@"^[Tt]([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.,][0-9]+)?([Zz]|[+-][0-9]{2}:[0-9]{2})\z")]
     private static partial Regex Time();
-
-    [GeneratedRegex(@"(?<![0-9])0+(?=[0-9])")]
-    private static partial Regex LeadingZeros();
 
     private const string Atoms = @"(?>[^\s()<>\[\]:;@\\,."" ]+)(?:\.(?>[^\s()<>\[\]:;@\\,."" ]+))*";
 

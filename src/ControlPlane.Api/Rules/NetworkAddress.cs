@@ -3,19 +3,59 @@ using System.Globalization;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>An IP address as an integer. It avoids System.Net, which this project must not use.</summary>
+/// <summary>
+/// An IP address as an integer, and the only parser of the addresses in API objects. It avoids System.Net, which this
+/// project must not use.
+/// </summary>
 /// <param name="BitCount">32 or 128.</param>
-internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
+public readonly record struct NetworkAddress(UInt128 Value, int BitCount)
 {
     private const int WordCount = 8;
 
+    /// <summary>Parses an address for validation, which rejects leading zeros.</summary>
     public static bool TryParse(string text, out NetworkAddress address)
     {
         var isIpv6 = text.Contains(':');
         UInt128 value;
         var isValid = isIpv6 ? TryReadIpv6(text, out value) : TryReadIpv4(text, out value);
         address = new(value, isIpv6 ? 128 : 32);
-        return isValid;
+        // .NET's integer parsers ignore trailing NULs.
+        return isValid && !text.Contains('\0');
+    }
+
+    /// <summary>Reads an address as Kubernetes does: digits after a leading zero are decimal.</summary>
+    /// <returns>Null if the string is not an address.</returns>
+    public static NetworkAddress? Read(string? text) =>
+        text is not null && (TryParse(text, out var address) || TryParse(WithoutLeadingZeros(text), out address))
+            ? address : null;
+
+    /// <summary>
+    /// Reads an address as <c>inet_aton</c> does, with octal, hexadecimal and omitted parts. Earlier releases allocated
+    /// cluster IPs in this way and stored them as written, so any other reading could give two Services one address.
+    /// </summary>
+    /// <returns>Null if the string is not an IPv4 address.</returns>
+    public static NetworkAddress? ReadLegacyIpv4(string? text)
+    {
+        if (text?.Split('.', 5) is not { Length: <= 4 } parts) return null;
+        var value = 0L;
+        foreach (var (index, part) in parts.Index())
+        {
+            var radix = part is ['0', 'x' or 'X', ..] ? 16 : part is ['0', ..] ? 8 : 10;
+            var digits = part.AsSpan(radix == 16 ? 2 : 0);
+            if (digits.IsEmpty) return null;
+            // The last part fills the remaining bytes.
+            var (number, bitCount) = (0L, index == parts.Length - 1 ? 32 - 8 * index : 8);
+            foreach (var character in digits)
+            {
+                var digit = "0123456789abcdef".AsSpan(0, radix).IndexOf(char.ToLowerInvariant(character));
+                number = number * radix + digit;
+                if (digit < 0 || number >> bitCount != 0) return null;
+            }
+
+            value = (value << bitCount) | number;
+        }
+
+        return new((UInt128)value, 32);
     }
 
     /// <summary>Returns the canonical form (RFC 5952): lowercase, with "::" for the longest run of zeros.</summary>
@@ -38,6 +78,9 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
             ? string.Join(':', groups)
             : $"{string.Join(':', groups[..gap])}::{string.Join(':', groups[(gap + gapLength)..])}";
     }
+
+    private static string WithoutLeadingZeros(string text) => text.Contains(':') ? text : string.Join(
+        '.', text.Split('.', 5).Select(part => part.Length < 2 ? part : part[..^1].TrimStart('0') + part[^1]));
 
     private static bool TryReadIpv4(ReadOnlySpan<char> text, out UInt128 value)
     {

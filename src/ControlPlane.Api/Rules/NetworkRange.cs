@@ -3,22 +3,22 @@ using System.Globalization;
 namespace ControlPlane.Api.Rules;
 
 /// <summary>An address range in CIDR notation, such as <c>10.0.0.0/8</c>.</summary>
-internal readonly record struct NetworkRange(NetworkAddress Address, int PrefixLength)
+public readonly record struct NetworkRange(NetworkAddress Address, int PrefixLength)
 {
+    /// <summary>Parses a CIDR for validation, which rejects leading zeros in the address.</summary>
     public static bool TryParse(string text, out NetworkRange range)
     {
-        range = default;
-        var slash = text.IndexOf('/');
-        if (slash < 0 || !NetworkAddress.TryParse(text[..slash], out var address)) return false;
-        if (!byte.TryParse(text.AsSpan(slash + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var length)
-            || length > address.BitCount)
-        {
-            return false;
-        }
-
-        range = new(address, length);
-        return true;
+        var read = Read(text);
+        range = read ?? default;
+        return read is not null && NetworkAddress.TryParse(text[..text.IndexOf('/')], out _);
     }
+
+    /// <summary>Reads a CIDR with <see cref="NetworkAddress.Read"/>. Returns null if it is invalid.</summary>
+    public static NetworkRange? Read(string? text) =>
+        text?.Split('/', 2) is [var first, [.., not '\0'] prefix] && NetworkAddress.Read(first) is { } address
+        && byte.TryParse(prefix, NumberStyles.None, CultureInfo.InvariantCulture, out var length)
+        && length <= address.BitCount
+            ? new(address, length) : null;
 
     /// <summary>Returns whether the other range is a strict subset of this one.</summary>
     public bool StrictlyContains(NetworkRange other) => other.PrefixLength > PrefixLength && Contains(other.Address);

@@ -1,6 +1,4 @@
 using System.Buffers.Binary;
-using System.Net;
-using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Api.Kinds.Nodes;
@@ -47,19 +45,5 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
         }
 
         return null;
-    }
-
-    public static long NumberOf(IPAddress address) => BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes());
-
-    /// <summary>
-    /// Reads a stored address as agents do. Earlier releases stored some with leading zeros, which stay octal so that
-    /// they keep their address. Check new ones with <see cref="Ipv4Range"/>.
-    /// </summary>
-    public static bool TryNumber(string text, out long number)
-    {
-        var isAddress = IPAddress.TryParse(text, out var address)
-            && address.AddressFamily == AddressFamily.InterNetwork;
-        number = isAddress ? NumberOf(address!) : 0;
-        return isAddress;
     }
 }

@@ -1,9 +1,9 @@
-using System.Net;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Rules;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -54,7 +54,7 @@ internal sealed class NodeAdmission : AdmissionPlugin
             given = range.ToString();
         }
 
-        if (!IPNetwork.TryParse(given, out _))
+        if (!NetworkRange.TryParse(given, out _))
         {
             var errors = new FieldErrors();
             errors.Invalid("spec.podCIDR", $"\"{given}\"",

@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Rules;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -102,8 +103,7 @@ internal sealed class ServiceAllocator
     // Kubernetes reads such digits as decimal, and .NET as octal. Storing the canonical form leaves no doubt.
     private string WithoutLeadingZeros(string address)
     {
-        var canonical = string.Join(
-            '.', address.Split('.').Select(part => part.Length < 2 ? part : part[..^1].TrimStart('0') + part[^1]));
+        var canonical = NetworkAddress.Read(address)?.ToText() ?? address;
         if (canonical != address) _warnings.Add($"spec.clusterIP: \"{address}\" is read and stored as \"{canonical}\"");
         return canonical;
     }
@@ -257,7 +257,8 @@ internal sealed class ServiceAllocator
     private static Allocations AllocationsOf(Store.Record service)
     {
         var spec = StoredObjects.ToDocument(service).Object("spec");
-        return new(AddressPool.TryNumber(spec.Text("clusterIP"), out var address) ? [address] : [], NodePortsOf(spec));
+        var stored = NetworkAddress.ReadLegacyIpv4(spec.Text("clusterIP"));
+        return new(stored is { } address ? [(long)address.Value] : [], NodePortsOf(spec));
     }
 
     private sealed record Allocations(HashSet<long> Addresses, HashSet<long> Ports);

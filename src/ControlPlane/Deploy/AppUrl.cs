@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Commands;
 
 namespace ControlPlane.Deploy;
@@ -33,7 +34,7 @@ internal static class AppUrl
 
         terminal.Out.WriteLine($"Deployed: {terminal.Colorize(url.AbsoluteUri, Color.Green)}");
         var isLocal = url.Host.EndsWith(".localhost", StringComparison.Ordinal);
-        if (isLocal && IPAddress.TryParse(address, out var ip) && IPAddress.IsLoopback(ip)) return;
+        if (isLocal && ApiAddresses.Address(address) is { } ip && IPAddress.IsLoopback(ip)) return;
         terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "
             + $"Without DNS: curl --connect-to ::{address}: {url.AbsoluteUri}");
 

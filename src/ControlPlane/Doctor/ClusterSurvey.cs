@@ -1,8 +1,8 @@
-using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Rules;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands;
@@ -35,7 +35,7 @@ internal sealed record ClusterSurvey(
             from subset in endpoints.Items("subsets")
             from address in subset.Items("addresses").Concat(subset.Items("notReadyAddresses"))
             from port in subset.Items("ports")
-            where !IPAddress.TryParse(address.Text("ip"), out var ip) || ip.GetAddressBytes().Any(part => part != 0)
+            where NetworkAddress.Read(address.Text("ip"))?.Value != UInt128.Zero
             select new UriBuilder(api.CurrentServer.Scheme, address.Text("ip"), (int)(port.Number("port") ?? 443)).Uri;
         var servers = await Task.WhenAll(published.Prepend(api.CurrentServer).DistinctBy(url => url.Authority)
             .Select(url => ReadServerAsync(api.Config with { Servers = [url] }, cancellationToken)));

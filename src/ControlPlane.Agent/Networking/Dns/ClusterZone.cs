@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Dns;
 
@@ -32,7 +33,7 @@ internal sealed class ClusterZone
             {
                 Add(name, DnsRecord.Cname(other.TrimEnd('.')));
             }
-            else if (IPAddress.TryParse(service.Spec.ClusterIP, out var address))
+            else if (ApiAddresses.ClusterIP(service.Spec.ClusterIP) is { } address)
             {
                 AddHost(name, address);
                 if (!hasSrv) continue;
@@ -64,7 +65,7 @@ internal sealed class ClusterZone
         // 10-244-0-7.shop.pod.cluster.local
         return name.Split('.', 3) is [var host, _, $"pod.{ClusterNetwork.Domain}"]
             && host.Count(character => character == '-') == 3
-            && IPAddress.TryParse(host.Replace('-', '.'), out var address)
+            && ApiAddresses.Address(host.Replace('-', '.')) is { } address
             ? [DnsRecord.Address(address)] : null;
     }
 
@@ -73,7 +74,7 @@ internal sealed class ClusterZone
     {
         foreach (var endpoint in slice.Endpoints.Where(endpoint => endpoint.Conditions?.Ready != false))
         {
-            if (!IPAddress.TryParse(endpoint.Addresses.FirstOrDefault(), out var address)) continue;
+            if (ApiAddresses.Address(endpoint.Addresses.FirstOrDefault()) is not { } address) continue;
             var pod = $"{endpoint.Hostname ?? address.ToString().Replace('.', '-').Replace(':', '-')}.{service}";
             Add(service, DnsRecord.Address(address));
             AddHost(pod, address);

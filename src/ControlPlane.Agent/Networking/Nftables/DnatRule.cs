@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Nftables;
 
@@ -68,7 +69,7 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
     public static IEnumerable<DnatRule> ForHostPorts(Pod pod, IPAddress address) =>
         pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.Ports)
             .Where(port => port.HostPort is > 0)
-            .Select(port => new DnatRule(IPAddress.TryParse(port.HostIP, out var own) && !own.Equals(IPAddress.Any)
+            .Select(port => new DnatRule(ApiAddresses.HostIP(port.HostIP) is { } own && !own.Equals(IPAddress.Any)
                 ? own : null, ProtocolOf(port.Protocol), port.HostPort!.Value, [new(address, port.Port)])
             {
                 IsHostPort = true,

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Client;
 using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Controllers.Scheduling.Constraints;
@@ -65,7 +66,7 @@ internal static class PodDemand
     }
 
     // Null for all addresses, which is also how an agent forwards a port whose hostIP is not an address.
-    private static IPAddress? AddressOf(ContainerPort port) => IPAddress.TryParse(port.HostIP, out var address)
+    private static IPAddress? AddressOf(ContainerPort port) => ApiAddresses.HostIP(port.HostIP) is { } address
         && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any) ? address : null;
 
     // The containers' GPU fractions share one GPU. If they total more than one, round up to whole GPUs.

@@ -1,3 +1,4 @@
+using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -8,6 +9,9 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store;
+using ControlPlane.Store.Commands;
 using ControlPlane.Tests.ApiServer.Writes;
 
 namespace ControlPlane.Tests.ApiServer.Admission;
@@ -119,8 +123,22 @@ public sealed class TenancyTests
         {
             await Assert.ThrowsAsync<ApiException>(() => api.CreateAsync(Service.Resource, "b", At(address)));
         }
+    }
 
-        static string At(string address) => $"spec: {{clusterIP: '{address}', ports: [{{port: 80}}]}}";
+    [Fact]
+    public async Task A_cluster_IP_that_an_earlier_release_read_as_octal_keeps_its_address()
+    {
+        await using var api = await TestPipeline.StartAsync();
+        var service = await api.CreateAsync(Service.Resource, "old", At("10.96.0.99"));
+        var stored = Encoding.UTF8.GetString(service.Content.Span).Replace("10.96.0.99", "10.96.0.020");
+        var put = new Operation.Put(
+            ObjectKeys.Of(Service.Resource, "default", "old"), Encoding.UTF8.GetBytes(stored), LeaseId.None);
+        await api.Pipeline.Context.Store.ProposeAsync(new Transaction([], [put], []), default);
+
+        await api.CreateAsync(Service.Resource, "decimal", At("10.96.0.20"));
+        await Assert.ThrowsAsync<ApiException>(() => api.CreateAsync(Service.Resource, "octal", At("10.96.0.16")));
+        service = await api.PatchAsync(service.Key, At("10.96.0.020"));
+        Assert.Equal("10.96.0.020", service.As<Service>().Spec.ClusterIP);
     }
 
     [Theory]
@@ -137,6 +155,8 @@ public sealed class TenancyTests
             Service.Resource, "a", $"spec: {{externalIPs: [{address}], ports: [{{port: 80}}]}}", request);
         Assert.Equal(count, request.Warnings.Count(warning => warning.Contains($"{address} has no effect")));
     }
+
+    private static string At(string address) => $"spec: {{clusterIP: '{address}', ports: [{{port: 80}}]}}";
 
     private static string InQueue(string queue) => $"metadata: {{labels: {{controlplane.dev/queue: {queue}}}}}";
 
