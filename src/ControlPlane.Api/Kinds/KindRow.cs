@@ -33,6 +33,7 @@ internal sealed class KindRow
         Rules = rules ?? KindRules.PlainFor(_resource);
         rules?.TypeValidation = (document, errors) =>
             TypeRuleTable.Validate(document, SchemaCatalog.BuiltIn.Of(_resource), errors);
+        rules?.TypeWarnings = (document, warnings) => TypeWarningTable.All.Add(document, _resource, warnings);
     }
 
     /// <summary>The verbs to serve, or null for all that Kubernetes supports for the kind.</summary>

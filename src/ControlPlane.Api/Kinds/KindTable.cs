@@ -57,7 +57,7 @@ public static class KindTable
 {
     /// <summary>The path, typed view, rules and served subresources of each kind.</summary>
     /// <remarks>
-    /// Kinds that no component acts on, such as Ingress and CSIDriver, return a warning on every write.
+    /// Kinds that no component acts on, such as CSIDriver, return a warning on every write.
     /// </remarks>
     internal static readonly ImmutableArray<KindRow> Rows =
     [

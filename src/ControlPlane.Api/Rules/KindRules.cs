@@ -139,9 +139,11 @@ public class KindRules
     }
 
     /// <summary>Adds warnings for fields that are accepted but have no effect.</summary>
-    public virtual void Warn(JsonObject document, ICollection<string> warnings)
-    {
-    }
+    public virtual void Warn(JsonObject document, ICollection<string> warnings) =>
+        TypeWarnings?.Invoke(document, warnings);
+
+    /// <summary>Applies each <see cref="TypeWarning"/> to an object of the kind. Set by the kind table.</summary>
+    internal Action<JsonObject, ICollection<string>>? TypeWarnings { get; set; }
 
     /// <summary>Whether a PUT creates the object if it does not exist.</summary>
     public virtual bool IsCreatedByPut => false;

@@ -55,7 +55,14 @@ internal static class ClusterFeatureWarnings
         }
 
         if (spec.Text("type") != "LoadBalancer" || spec.Has("loadBalancerClass")) return;
-        if (Require(request, ClusterFeature.LoadBalancer, "spec.type") && spec.Has("loadBalancerIP"))
+        if (!Require(request, ClusterFeature.LoadBalancer, "spec.type")) return;
+        if (spec.Items("ports").Any(port => port.Text("protocol") == "SCTP"))
+        {
+            request.Warnings.Add("spec.ports: a load balancer with an SCTP port gets no address; move that port to a "
+                + "Service of type NodePort");
+        }
+
+        if (spec.Has("loadBalancerIP"))
         {
             request.Warnings.Add("spec.loadBalancerIP: has no effect: the Service gets the addresses of the nodes");
         }

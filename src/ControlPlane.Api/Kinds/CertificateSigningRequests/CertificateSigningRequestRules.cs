@@ -12,7 +12,7 @@ namespace ControlPlane.Api.Kinds.CertificateSigningRequests;
 /// <summary>The server's admission sets the requester, parses the PEM fields and authorizes signers.</summary>
 internal sealed class CertificateSigningRequestRules() : KindRules(hasStatus: true)
 {
-    private const string ClientSigner = "kubernetes.io/kube-apiserver-client";
+    public const string ClientSigner = "kubernetes.io/kube-apiserver-client";
 
     private static readonly string[] Decisions = ["Approved", "Denied"];
     private static readonly string[] FinalConditions = [.. Decisions, "Failed"];
@@ -96,13 +96,6 @@ internal sealed class CertificateSigningRequestRules() : KindRules(hasStatus: tr
         {
             status.Forbidden("certificate", "updates may not modify existing certificate content");
         }
-    }
-
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        var signer = document.Text("spec", "signerName");
-        if (signer == ClientSigner || !signer.StartsWith("kubernetes.io/", StringComparison.Ordinal)) return;
-        warnings.Add($"spec.signerName: the only built-in signer is {ClientSigner}; agents join with a join token");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Api.Tables;
@@ -48,14 +47,6 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         Checks.NotNegative(document["spec"], "startingDeadlineSeconds", "spec", errors);
         CheckAnnotation(document, CronClock.ClockChangesAnnotation, errors, CronClock.Once);
         CheckAnnotation(document, CronClock.MissedRunsAnnotation, errors, [.. Enum.GetNames<MissedRuns>()]);
-    }
-
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (document.Object("spec", "jobTemplate", "spec", "template", "spec") is { } spec)
-        {
-            PodSpecWarnings.Add(spec, "spec.jobTemplate.spec.template.spec", warnings);
-        }
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)

@@ -12,6 +12,7 @@ namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 internal sealed class AutoscalerV1Rules() : KindRules(hasStatus: true)
 {
     private static readonly HorizontalPodAutoscalerRules V2Rules = new();
+    private static readonly TypeWarnings V2Warnings = new(AutoscalerWarnings.All);
 
     public override void Default(JsonObject document)
     {
@@ -54,7 +55,7 @@ internal sealed class AutoscalerV1Rules() : KindRules(hasStatus: true)
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        V2Rules.Warn(FirstAutoscalerVersion.ToSecond(document), warnings);
+        V2Warnings.Add(FirstAutoscalerVersion.ToSecond(document), HorizontalPodAutoscaler.Resource, warnings);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         V2Rules.Cells(FirstAutoscalerVersion.ToSecond(document), now);

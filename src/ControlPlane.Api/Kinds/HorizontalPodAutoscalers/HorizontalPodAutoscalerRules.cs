@@ -47,22 +47,6 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
     public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
         ObjectCheck.Of(document, errors).Child("status")?.NotNegative("currentReplicas", "desiredReplicas");
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        foreach (var direction in (ReadOnlySpan<string>)["scaleUp", "scaleDown"])
-        {
-            if (document.At("spec", "behavior", direction, "tolerance") is null) continue;
-            warnings.Add($"spec.behavior.{direction}.tolerance: has no effect here; the tolerance is always 10%");
-        }
-
-        foreach (var (index, metric) in document.Items("spec", "metrics").Index())
-        {
-            if (metric.Text("type") is "Resource" or "ContainerResource") continue;
-            warnings.Add($"spec.metrics[{index}]: metrics of type {metric.Text("type")} are not supported; use"
-                + " Resource or ContainerResource, with cpu or memory");
-        }
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
         var reference = document.Object("spec", "scaleTargetRef");

@@ -56,19 +56,6 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
         errors.Invalid("spec.controller", Fields.Show(updated.At("spec", "controller")), "field is immutable");
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (document.Text("spec", "controller") is not BuiltInIngress.Controller and var controller)
-        {
-            warnings.Add($"spec.controller: {controller} is not built in; the class has no effect until that "
-                + "controller runs in the cluster");
-        }
-        else if (document.At("spec", "parameters") is not null)
-        {
-            warnings.Add("spec.parameters: has no effect: the built-in controller has no parameters");
-        }
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         Cell.Name(document),

@@ -88,9 +88,6 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
         CheckTemplate(after, before, existing, errors);
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        PodSpecWarnings.AddForTemplate(document, warnings);
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
         return

@@ -66,13 +66,6 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         status.NotNegativeAmounts("allocatedResources");
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (document.At("spec", "dataSourceRef") is null) return;
-        if (document.Text("spec", "storageClassName") != "local") return;
-        warnings.Add("spec.dataSourceRef: the local provisioner creates empty volumes; copy the data in a Job");
-    }
-
     public override void ValidateUpdate(
         JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
     {

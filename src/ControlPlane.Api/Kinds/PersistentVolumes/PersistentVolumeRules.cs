@@ -94,17 +94,6 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
         }
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        var spec = document.Object("spec") ?? [];
-        foreach (var source in SourcesOf(spec))
-        {
-            if (source is "hostPath" or "local") continue;
-            if (source == "csi" && spec.Text("csi", "driver") == StorageClass.Local) continue;
-            warnings.Add($"spec.{source}: this kind of volume is not supported here");
-        }
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         Cell.Name(document),
@@ -136,6 +125,6 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
         }
     }
 
-    private static IEnumerable<string> SourcesOf(JsonObject spec) =>
+    internal static IEnumerable<string> SourcesOf(JsonObject spec) =>
         spec.Where(field => field.Value is not null && !Common.Contains(field.Key)).Select(field => field.Key);
 }

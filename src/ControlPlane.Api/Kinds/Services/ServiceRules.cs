@@ -97,15 +97,6 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         }
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (document.Text("spec", "sessionAffinity") == "ClientIP")
-        {
-            warnings.Add("spec.sessionAffinity: the pod is chosen by client IP, without a timeout; a new pod "
-                + "takes over its share of the clients");
-        }
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
         var spec = document.At("spec");

@@ -51,21 +51,6 @@ internal sealed class StorageClassRules : KindRules
         }
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        if (document.Text("provisioner") is not (StorageClass.Local or "kubernetes.io/no-provisioner") and var other)
-        {
-            warnings.Add($"provisioner: the only built-in provisioner is {StorageClass.Local}; claims of this class"
-                + $" wait until {other} or an administrator creates a PersistentVolume");
-        }
-
-        if (document.Text("provisioner") != StorageClass.Local) return;
-        foreach (var field in (ReadOnlySpan<string>)["parameters", "mountOptions", "allowedTopologies"])
-        {
-            if (document.Count(field) > 0) warnings.Add($"{field}: has no effect here");
-        }
-    }
-
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         document.Text("metadata", "name") + (DefaultOne.IsDefault(document) ? " (default)" : ""),

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 
@@ -41,15 +40,6 @@ internal abstract class StepRules(int nameLengthMax) : KindRules(hasStatus: true
         {
             errors.Invalid($"spec.steps[{names.IndexOf(cycle[0])}].after", $"\"{cycle[1]}\"",
                 $"the steps form a cycle ({string.Join(" after ", cycle)}); remove one of these dependencies");
-        }
-    }
-
-    public override void Warn(JsonObject document, ICollection<string> warnings)
-    {
-        foreach (var (index, step) in document.Items("spec", "steps").Index())
-        {
-            if (step.Object("job", "template", "spec") is not { } pod) continue;
-            PodSpecWarnings.Add(pod, $"spec.steps[{index}].job.template.spec", warnings);
         }
     }
 
