@@ -15,6 +15,7 @@ namespace ControlPlane.Agent.Networking;
 
 /// <summary>
 /// Exposes LoadBalancer Services on this node's address, and lists them on the Node so that the leader can publish it.
+/// Also serves their health checks, whichever load balancer they use.
 /// </summary>
 internal sealed class LoadBalancerController(
     IResourceClient client, HostNetworking network, NetworkWarnings warnings, TimeProvider time, ILogger logger)
@@ -30,6 +31,7 @@ internal sealed class LoadBalancerController(
     {
         await using var group = new InformerGroup(client, time);
         await using var ports = new LoadBalancerPorts(network.IsForwarded, network.Cache, time);
+        await using var health = new HealthCheckPorts(network.NodeAddress, network.NodeName, time);
         try
         {
             // Until the first LoadBalancer exists, this is the only watch.
@@ -48,7 +50,10 @@ internal sealed class LoadBalancerController(
                     network.Budgets.SetFeatures(switches.Views<ConfigMap>());
                     var isEnabled = switches.Views<ConfigMap>().Exists(ClusterFeature.LoadBalancer.IsEnabledIn)
                         && node.Metadata.Labels?.ContainsKey(ExcludeLabel) != true;
-                    var exposed = await ExposeAsync(ports, isEnabled ? services.Views<Service>() : [], slices);
+                    var isChecked = switches.Views<ConfigMap>().Exists(ClusterFeature.HealthCheckPorts.IsEnabledIn);
+                    var (all, endpoints) = (services.Views<Service>(), slices.Views<EndpointSlice>());
+                    var problems = await health.SetAsync(isChecked ? all : [], endpoints);
+                    var exposed = await ExposeAsync(ports, isEnabled ? all : [], endpoints, problems);
                     await PublishAsync(node, exposed, cancellationToken);
                 }
                 catch (Exception error) when (!cancellationToken.IsCancellationRequested)
@@ -65,14 +70,13 @@ internal sealed class LoadBalancerController(
 
     private static ObjectName NameOf(Service service) => new(service.Metadata.Namespace, service.Metadata.Name);
 
-    private async Task<List<ObjectName>> ExposeAsync(LoadBalancerPorts ports, List<Service> services, Informer slices)
+    private async Task<List<ObjectName>> ExposeAsync(LoadBalancerPorts ports, List<Service> services,
+        List<EndpointSlice> slices, List<NetworkWarning<Service>> problems)
     {
-        var byService = slices.Views<EndpointSlice>()
-            .ToLookup(slice => new ObjectName(slice.Metadata.Namespace, slice.ServiceName ?? ""));
+        var byService = slices.ToLookup(slice => new ObjectName(slice.Metadata.Namespace, slice.ServiceName ?? ""));
         var all = services.Where(service => service is { UsesDefaultLoadBalancer: true, IsProxied: true })
             .OrderBy(service => service.Metadata.CreationTimestamp)
             .Select(one => new ServiceDnatRules(one, byService[NameOf(one)], network.NodeName, network.NodeAddress));
-        var problems = new List<NetworkWarning<Service>>();
         var wanted = WithinBudgets([.. all], network.Budgets, problems);
         var errors = await ports.SetAsync([.. wanted.Select(one => (NameOf(one.Service), one.Rules))]);
         foreach (var (service, _) in wanted)

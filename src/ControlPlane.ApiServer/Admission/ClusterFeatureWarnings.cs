@@ -47,11 +47,11 @@ internal static class ClusterFeatureWarnings
         }
 
         // The built-in load balancer needs no health check: it publishes only the nodes that have a ready pod.
-        if (spec.Has("healthCheckNodePort")
+        if (spec.Has("healthCheckNodePort") && !request.View.IsEnabled(ClusterFeature.HealthCheckPorts)
             && (spec.Has("loadBalancerClass") || !request.View.IsEnabled(ClusterFeature.LoadBalancer)))
         {
-            request.Warnings.Add("spec.healthCheckNodePort: has no effect: nodes do not listen on it; let the load "
-                + "balancer check the node port instead");
+            request.Warnings.Add("spec.healthCheckNodePort: has no effect: nodes do not listen on it; run: "
+                + $"controlplane feature enable {ClusterFeature.HealthCheckPorts.Name}");
         }
 
         if (spec.Text("type") != "LoadBalancer" || spec.Has("loadBalancerClass")) return;

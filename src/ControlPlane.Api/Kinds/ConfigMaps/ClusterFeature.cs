@@ -28,8 +28,11 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature RuntimeClasses { get; } =
         new("runtime-classes", "Reject new pods whose runtimeClassName names no RuntimeClass");
 
+    public static ClusterFeature HealthCheckPorts { get; } =
+        new("health-check-ports", "Serve the healthCheckNodePort of LoadBalancer Services on all nodes");
+
     public static IReadOnlyList<ClusterFeature> All { get; } =
-        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses];
+        [Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
     public bool IsEnabledIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";

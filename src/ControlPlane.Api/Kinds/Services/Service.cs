@@ -88,6 +88,9 @@ public sealed record ServiceSpec
     /// </summary>
     public string? ExternalTrafficPolicy { get; init; }
 
+    /// <summary>The port on which each node reports to a load balancer whether it has a ready endpoint.</summary>
+    public int? HealthCheckNodePort { get; init; }
+
     /// <summary>Whether pods are published as ready even if they are not.</summary>
     public bool? PublishNotReadyAddresses { get; init; }
 
