@@ -55,7 +55,8 @@ internal static class NodeLifecycle
             plan.Consider(node, () =>
             {
                 UpdateConditions(plan, world, node, conditions);
-                Taint(plan, node, NodeTaints.For(node, conditions, mayEvict, cluster.IsPartitioned, world.Now));
+                Taint(plan, node, [.. NodeTaints.For(node, conditions, mayEvict, cluster.IsPartitioned, world.Now)
+                    .Select(taint => TaintEviction.WithTime(taint, world, node, options))]);
             });
             if (!cluster.IsPartitioned || NodeTaints.ReadinessTaintOf(conditions) != NodeTaints.Unreachable)
             {

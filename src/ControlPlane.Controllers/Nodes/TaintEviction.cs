@@ -13,7 +13,8 @@ internal static class TaintEviction
 {
     public static void From(Plan plan, World world, Node node, NodeOptions options)
     {
-        var taints = node.Spec.Taints.Where(taint => taint.Effect == NodeTaints.NoExecute).ToList();
+        var taints = node.Spec.Taints.Where(taint => taint.Effect == NodeTaints.NoExecute)
+            .Select(taint => taint with { TimeAdded = taint.TimeAdded ?? world.Now }).ToList();
         if (taints.Count == 0) return;
         foreach (var pod in world.PodsOnNode(node.Metadata.Name).Where(pod => pod.IsAlive))
         {
@@ -24,6 +25,17 @@ internal static class TaintEviction
                 else Evict(plan, pod, world.Now);
             });
         }
+    }
+
+    /// <summary>
+    /// Sets <c>timeAdded</c> if a pod's toleration period depends on it. <c>kubectl taint</c> leaves it out.
+    /// </summary>
+    public static Taint WithTime(Taint taint, World world, Node node, NodeOptions options)
+    {
+        if (taint is not { Effect: NodeTaints.NoExecute, TimeAdded: null }) return taint;
+        var timed = taint with { TimeAdded = world.Now };
+        return world.PodsOnNode(node.Metadata.Name)
+            .Any(pod => pod.IsAlive && EvictionTimeOf(pod, timed, options) > world.Now) ? timed : taint;
     }
 
     // Returns the pod's eviction time, or null if it may stay.
@@ -41,7 +53,7 @@ internal static class TaintEviction
 
     private static DateTimeOffset? EvictionTimeOf(Pod pod, Taint taint, NodeOptions options)
     {
-        var added = taint.TimeAdded ?? DateTimeOffset.MinValue;
+        var added = taint.TimeAdded!.Value;
         var matching = pod.Spec.Tolerations.Where(toleration => NodeTaints.Tolerates(toleration, taint)).ToList();
         // Admission adds default tolerations for not-ready and unreachable nodes. Give a pod that lacks them the same
         // period.
@@ -54,7 +66,11 @@ internal static class TaintEviction
 
         var seconds = matching.Where(toleration => toleration.TolerationSeconds is not null)
             .Select(toleration => Math.Max(0, toleration.TolerationSeconds!.Value)).ToList();
-        return seconds.Count == 0 ? null : Saturating.Add(added, Saturating.Seconds(seconds.Min()));
+        if (seconds.Count == 0) return null;
+
+        // A pod that arrives on a tainted node gets its whole period too.
+        var arrived = pod.Status.Conditions.Find("PodScheduled")?.LastTransitionTime ?? pod.Metadata.CreationTimestamp;
+        return Saturating.Add(arrived > added ? arrived : added, Saturating.Seconds(seconds.Min()));
     }
 
     private static void Evict(Plan plan, Pod pod, DateTimeOffset now)

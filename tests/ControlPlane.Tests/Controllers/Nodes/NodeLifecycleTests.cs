@@ -164,6 +164,28 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
+    public async Task A_toleration_period_starts_with_a_users_taint_or_with_the_later_arrival_of_the_pod()
+    {
+        const string Minute = ""","tolerations":[{"operator":"Exists","effect":"NoExecute","tolerationSeconds":60}]""";
+        AddNodes(1);
+        AddPod("early", "n0", Minute);
+        AddPod("intolerant", "n0");
+        await SweepAfter(100, silent: 0);
+        _api.Patch(new(Node.Resource, null, "n0"), Parse("""{"spec":{"taints":[{"key":"a","effect":"NoExecute"}]}}"""));
+        Assert.Equal(["early"], await StayingAfter(0));
+        Assert.Equal(["early"], await StayingAfter(59));
+        AddPod("late", "n0", Minute);
+        Assert.Equal(["late"], await StayingAfter(1));
+        Assert.Empty(await StayingAfter(59));
+
+        async Task<IEnumerable<string>> StayingAfter(int seconds)
+        {
+            await SweepAfter(seconds, silent: 0);
+            return _api.All<Pod>().Where(pod => pod.IsAlive).Select(pod => pod.Metadata.Name);
+        }
+    }
+
+    [Fact]
     public async Task An_extreme_toleration_affects_only_its_own_pod()
     {
         AddNodes(3);
