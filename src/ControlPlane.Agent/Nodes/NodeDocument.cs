@@ -39,7 +39,7 @@ internal static class NodeDocument
                 ["annotations"] = Ownership(agentId),
             },
             ["spec"] = spec,
-            ["status"] = Status(node, pressure, now, now),
+            ["status"] = Status(node, pressure, pressure, now, now),
         };
     }
 
@@ -58,12 +58,13 @@ internal static class NodeDocument
     };
 
     /// <summary>Builds a strategic merge patch for <c>nodes/status</c>.</summary>
+    /// <param name="before">The pressure that was last reported.</param>
     /// <param name="readySince">The conditions' <c>lastTransitionTime</c>, or null to leave it unchanged.</param>
     public static JsonObject StatusPatch(
-        NodeIdentity node, NodePressure pressure, DateTimeOffset now, DateTimeOffset? readySince) => new()
-        {
-            ["status"] = Status(node, pressure, now, readySince),
-        };
+        NodeIdentity node, NodePressure pressure, NodePressure before, DateTimeOffset now, DateTimeOffset? readySince)
+    {
+        return new() { ["status"] = Status(node, pressure, before, now, readySince) };
+    }
 
     private static JsonObject Ownership(string agentId) => new() { [Node.AgentAnnotation] = agentId };
 
@@ -78,7 +79,7 @@ internal static class NodeDocument
     }
 
     private static JsonObject Status(
-        NodeIdentity node, NodePressure pressure, DateTimeOffset now, DateTimeOffset? since)
+        NodeIdentity node, NodePressure pressure, NodePressure before, DateTimeOffset now, DateTimeOffset? since)
     {
         var resources = new JsonObject();
         foreach (var (name, quantity) in node.Capacity.Resources) resources[name] = quantity;
@@ -87,10 +88,10 @@ internal static class NodeDocument
             ["capacity"] = resources,
             ["allocatable"] = resources.DeepClone(),
             ["conditions"] = new JsonArray(
-                Condition("MemoryPressure", pressure.Memory, "AgentHasInsufficientMemory",
-                    "AgentHasSufficientMemory", "agent has sufficient memory available", now, since),
-                Condition("DiskPressure", pressure.Disk,
-                    "AgentHasDiskPressure", "AgentHasNoDiskPressure", "agent has no disk pressure", now, since),
+                Condition("MemoryPressure", pressure.Memory, "AgentHasInsufficientMemory", "AgentHasSufficientMemory",
+                    "agent has sufficient memory available", now, pressure.Memory == before.Memory ? since : now),
+                Condition("DiskPressure", pressure.Disk, "AgentHasDiskPressure", "AgentHasNoDiskPressure",
+                    "agent has no disk pressure", now, pressure.Disk == before.Disk ? since : now),
                 Condition("PIDPressure", false, "AgentHasInsufficientPID",
                     "AgentHasSufficientPID", "agent has sufficient PID available", now, since),
                 Condition("Ready", true, "AgentReady", "AgentReady", "agent is posting ready status", now, since)),

@@ -349,7 +349,8 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
     {
         var now = _time.GetUtcNow();
         var pressure = _pressure();
-        var patch = NodeDocument.StatusPatch(managed.Identity, pressure, now, isTransition ? now : null);
+        var patch = NodeDocument.StatusPatch(
+            managed.Identity, pressure, managed.Pressure, now, isTransition ? now : null);
         var node = await _client.PatchAsync(
             KeyOf(managed), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
         if (!managed.Identity.IsSimulated) _onNodeRead(node.As<Node>());

@@ -86,7 +86,8 @@ internal sealed class PodMetricsSnapshot
         }
 
         var sum = Quantity.Zero;
-        foreach (var container in pod.Spec.Containers)
+        var sidecars = pod.Spec.InitContainers.Where(container => container.RestartPolicy == "Always");
+        foreach (var container in pod.Spec.Containers.Concat(sidecars))
         {
             if (metric.Container is { } name && container.Name != name) continue;
             if (container.Resources?.Requests?.GetValueOrDefault(metric.Name) is not { } text

@@ -27,7 +27,14 @@ public sealed class ServiceReconciler : IReconciler<Service>
     public Plan Reconcile(Service resource, World world)
     {
         var plan = new Plan();
-        if (resource.Metadata.IsBeingDeleted || resource.Spec.Type == "ExternalName") return plan;
+        if (resource.Metadata.IsBeingDeleted) return plan;
+        if (resource.Spec.Type == "ExternalName")
+        {
+            // Slices from an earlier type would keep the ingress routing to addresses that other pods may get.
+            SlicePacking.DeleteAll(plan, world, resource);
+            return plan;
+        }
+
         if (!resource.FollowsPods)
         {
             var written = world.Get<Endpoints>(resource.Metadata.Namespace, resource.Metadata.Name);

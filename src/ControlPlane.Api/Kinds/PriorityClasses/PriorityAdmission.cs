@@ -17,8 +17,11 @@ internal static class PriorityAdmission
     {
         if (groupName.Length == 0) return;
         var group = others.Find(groupResource, document.Text("metadata", "namespace"), groupName);
-        if (group?.Text("spec", "priorityClassName") is not { Length: > 0 } wanted) return;
         var spec = document.ObjectOrNew("spec");
+
+        // A group can forbid preemption without having a class.
+        if (group.Text("spec", "preemptionPolicy") == "Never") spec.Default("preemptionPolicy", "Never");
+        if (group?.Text("spec", "priorityClassName") is not { Length: > 0 } wanted) return;
         if (spec.Text("priorityClassName") is { Length: > 0 } given && given != wanted)
         {
             var member = resource.Kind.Kind.ToLowerInvariant();

@@ -72,6 +72,12 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         base.PrepareForUpdate(updated, existing, subresource, context);
         if (subresource is not null) updated.ObjectOrNew("status").ObjectOrNew("loadBalancer");
         else ServiceTypes.DropObsoleteFields(updated.ObjectOrNew("spec"), existing.ObjectOrNew("spec"));
+
+        // A third-party load balancer leaves it to the server to clear its addresses.
+        if (existing.Text("spec", "type") == "LoadBalancer" && updated.Text("spec", "type") != "LoadBalancer")
+        {
+            updated.ObjectOrNew("status")["loadBalancer"] = new JsonObject();
+        }
     }
 
     internal override void ValidateKind(JsonObject document, FieldErrors errors) =>

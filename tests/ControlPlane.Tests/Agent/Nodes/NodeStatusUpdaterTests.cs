@@ -18,6 +18,20 @@ public sealed class NodeStatusUpdaterTests
 
     // The API uses the real clock: it batches Lease writes briefly, and the fake clock waits for those writes.
     private readonly TestApi _api = new();
+    private NodePressure _pressure;
+
+    [Fact]
+    public async Task A_change_of_pressure_moves_the_transition_time_of_only_its_condition()
+    {
+        var start = _time.GetUtcNow();
+        await using var updater = CreateUpdater("agent-1");
+        updater.Start();
+        await AdvanceUntilAsync(() => Renewals() >= 3);
+        _pressure = new(Memory: false, Disk: true);
+        await AdvanceUntilAsync(() => StatusWrites() == 1);
+        var conditions = _api.All<Node>()[0].Status.Conditions;
+        Assert.Equal("DiskPressure", Assert.Single(conditions, one => one.LastTransitionTime > start).Type);
+    }
 
     [Fact]
     public async Task A_node_suspended_longer_than_its_lease_reports_ready_immediately()
@@ -131,7 +145,7 @@ public sealed class NodeStatusUpdaterTests
         var clock = new WatchedClock(_time);
         var shim = new NodeStatusUpdater(_api, clock,
             new(agentId, Grace, TimeSpan.FromMinutes(5), NullLogger.Instance, Random.Shared),
-            [identity], () => default, _ => { });
+            [identity], () => _pressure, _ => { });
         _living.Add((shim, clock));
         return shim;
     }
