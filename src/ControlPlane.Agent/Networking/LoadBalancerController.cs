@@ -77,7 +77,7 @@ internal sealed class LoadBalancerController(
         var all = services.Where(service => service is { UsesDefaultLoadBalancer: true, IsProxied: true })
             .OrderBy(service => service.Metadata.CreationTimestamp)
             .Select(one => new ServiceDnatRules(one, byService[NameOf(one)], network.NodeName, network.NodeAddress));
-        var wanted = WithinBudgets([.. all], network.Budgets, problems);
+        var wanted = WithinBudgets([.. all], network.Budgets, ports, problems);
         var errors = await ports.SetAsync([.. wanted.Select(one => (NameOf(one.Service), one.Rules))]);
         foreach (var (service, _) in wanted)
         {
@@ -93,15 +93,18 @@ internal sealed class LoadBalancerController(
     }
 
     // A port counts even without pods behind it, because no other Service can have it.
-    private static List<(Service Service, List<DnatRule> Rules)> WithinBudgets(
-        List<ServiceDnatRules> all, NodeBudgets budgets, List<NetworkWarning<Service>> problems)
+    internal static List<(Service Service, List<DnatRule> Rules)> WithinBudgets(List<ServiceDnatRules> all,
+        NodeBudgets budgets, LoadBalancerPorts ports, List<NetworkWarning<Service>> problems)
     {
         var withPorts = new List<ServiceDnatRules>();
         var claims = all.ConvertAll(one => BudgetClaim.Of(one.Service.Metadata, one.Service.Spec.Ports.Length));
         foreach (var (one, grant) in all.Zip(budgets.LoadBalancerPorts.Allocate(claims, budgets.IsolatesTenants)))
         {
-            if (grant.Shortage is null) withPorts.Add(one);
-            else problems.Add(new(one.Service, $"the Service {grant.Shortage}, so it is not exposed; remove ports"));
+            one.LimitPorts((int)grant.Amount, (protocol, port) => ports.IsOwner(NameOf(one.Service), protocol, port));
+            if (grant.Amount > 0) withPorts.Add(one);
+            if (grant.Shortage is null) continue;
+            var effect = grant.Amount == 0 ? "it is not exposed" : $"only {grant.Amount} are open";
+            problems.Add(new(one.Service, $"the Service {grant.Shortage}, so {effect}; remove ports"));
         }
 
         var wanted = new List<(Service, List<DnatRule>)>();
@@ -109,7 +112,7 @@ internal sealed class LoadBalancerController(
         foreach (var (one, grant) in withPorts.Zip(budgets.LoadBalancerRules.Allocate(claims, budgets.IsolatesTenants)))
         {
             if (grant.Shortage is not null) problems.Add(new(one.Service, ServiceDnatRules.Describe(grant)));
-            if (grant.Amount > 0) wanted.Add((one.Service, one.Build(grant.Amount)));
+            if (one.Build(grant.Amount) is [_, ..] rules) wanted.Add((one.Service, rules));
         }
 
         return wanted;

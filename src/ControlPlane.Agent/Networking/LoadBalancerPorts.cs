@@ -55,11 +55,16 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, Networ
         return errors;
     }
 
+    public bool IsOwner(ObjectName service, byte protocol, int port) =>
+        _owners.GetValueOrDefault(NameOf(protocol, port)) == $"{service}";
+
     public async ValueTask DisposeAsync() => await CloseAsync([.. _sockets.Keys]);
 
     private static (byte Protocol, int Port) KeyOf(DnatRule rule) => (rule.Protocol, rule.Port);
 
-    private static string NameOf(DnatRule rule) => $"{rule.Protocol}/{rule.Port}";
+    private static string NameOf(DnatRule rule) => NameOf(rule.Protocol, rule.Port);
+
+    private static string NameOf(byte protocol, int port) => $"{protocol}/{port}";
 
     // The event's readers may have no access to the other namespace.
     private static string InUse(DnatRule rule, ObjectName owner, ObjectName service) =>

@@ -9,7 +9,7 @@ namespace ControlPlane.Agent.Networking;
 /// <summary>
 /// Translates a Service into DNAT rules from each address and port to the ready endpoints, falling back to those that
 /// are terminating but still serving. The cost is known before the rules are built, because their size is the product
-/// of ports and endpoints. Pure.
+/// of ports and endpoints.
 /// </summary>
 internal sealed class ServiceDnatRules
 {
@@ -17,9 +17,9 @@ internal sealed class ServiceDnatRules
     private const int StickyRuleCount = 256;
 
     private readonly ILookup<string, (SliceAddresses Slice, int Port)> _byPortName;
-    private readonly List<Entry> _entries = [];
     private readonly ImmutableArray<IPNetwork> _sources = [];
     private readonly IPAddress? _nodeAddress;
+    private List<Entry> _entries = [];
 
     /// <param name="node">This node's name. A <c>Local</c> traffic policy selects only its endpoints.</param>
     /// <param name="nodeAddress">
@@ -65,16 +65,22 @@ internal sealed class ServiceDnatRules
 
     private bool IsSticky => Service.Spec.SessionAffinity == "ClientIP";
 
+    /// <summary>Drops all but some ports, and orders those that are open first.</summary>
+    /// <param name="isOpen">Takes a protocol number and a port.</param>
+    public void LimitPorts(int count, Func<byte, int, bool> isOpen) =>
+        _entries = [.. _entries.OrderBy(entry => !isOpen(entry.Protocol, entry.Port)).Take(count)];
+
     /// <summary>Describes the effect of a shortage and its remedy.</summary>
     public static string Describe(BudgetGrant grant) => $"the Service {grant.Shortage}, so "
-        + (grant.Amount == 0 ? "it is not served" : "each port reaches only some of its endpoints")
+        + (grant.Amount == 0 ? "it is not served"
+            : grant.IsBelowMinimum ? "its last ports are not served" : "each port reaches only some of its endpoints")
         + $"; remove ports, source ranges or sessionAffinity, which costs {StickyRuleCount} rules for each port";
 
     /// <summary>Returns the rules with as many endpoints for each port as an amount pays for.</summary>
-    /// <param name="amount">Below the claim's minimum, there are no rules.</param>
+    /// <param name="amount">Below the claim's minimum, only the first ports get rules.</param>
     public List<DnatRule> Build(long amount)
     {
-        if (CostOf(int.MaxValue) <= amount) return RulesOf(int.MaxValue);
+        if (CostOf(int.MaxValue) <= amount) return RulesOf(_entries, int.MaxValue);
         var (fitting, exceeding) = (0, (int)amount + 1);
         while (exceeding - fitting > 1)
         {
@@ -83,7 +89,8 @@ internal sealed class ServiceDnatRules
             else exceeding = middle;
         }
 
-        return fitting == 0 ? [] : RulesOf(fitting);
+        return fitting > 0 ? RulesOf(_entries, fitting)
+            : RulesOf(_entries.TakeWhile(entry => (amount -= CostOf(entry, 1)) >= 0), 1);
     }
 
     private void Add(ServicePort port, IPAddress?[] addresses, int number, string? policy)
@@ -94,16 +101,18 @@ internal sealed class ServiceDnatRules
             _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: false, isLocal).Length)));
     }
 
-    private long CostOf(int targetsMax) => _entries.Sum(entry =>
+    private long CostOf(int targetsMax) => _entries.Sum(entry => CostOf(entry, targetsMax));
+
+    private long CostOf(Entry entry, int targetsMax)
     {
         var targets = Math.Min(targetsMax, entry.ReadyCount > 0 ? entry.ReadyCount : entry.DrainingCount);
         return entry.Addresses.Length * (Math.Max(1, targets) + (IsSticky && targets > 1 ? StickyRuleCount : 0)
             + _sources.Length + (entry.KeepsFlows ? Math.Min(targetsMax - 1, entry.DrainingCount) : 0));
-    });
+    }
 
-    private List<DnatRule> RulesOf(int targetsMax) =>
+    private List<DnatRule> RulesOf(IEnumerable<Entry> entries, int targetsMax) =>
     [
-        .. from entry in _entries
+        .. from entry in entries
            let rule = RuleOf(entry, targetsMax)
            from address in entry.Addresses
            select rule with { Address = address },

@@ -7,7 +7,7 @@ namespace ControlPlane.Agent.Networking;
 /// <param name="Key">The object's <c>namespace/name</c>.</param>
 internal readonly record struct BudgetClaim(string Namespace, string Key, long Cost)
 {
-    /// <summary>The least amount with which the object still serves. By default, it needs its whole cost.</summary>
+    /// <summary>The least amount with which all parts of the object serve. By default, its whole cost.</summary>
     public long CostMin { get; init; } = Cost;
 
     /// <summary>Whether the object is known to be serving with its whole cost.</summary>
@@ -21,7 +21,8 @@ internal readonly record struct BudgetClaim(string Namespace, string Key, long C
 }
 
 /// <param name="Shortage">Null if the whole cost was granted. Otherwise a clause that starts with "needs".</param>
-internal readonly record struct BudgetGrant(long Amount, string? Shortage);
+/// <param name="IsBelowMinimum">Whether the amount is less than <see cref="BudgetClaim.CostMin"/>.</param>
+internal readonly record struct BudgetGrant(long Amount, string? Shortage, bool IsBelowMinimum);
 
 /// <summary>
 /// Divides something that all namespaces share on a node, such as nftables rules (ADR 125). An object keeps what it was
@@ -66,7 +67,9 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
                 continue;
             }
 
-            Grant(index, claim.TakesRest ? held + free : held >= claim.CostMin ? held : 0,
+            // Kept even below the minimum. A namespace that is over its limit could never get the amount again.
+            var kept = held > 0 && held + free >= claim.CostMin ? Math.Max(held, claim.CostMin) : held;
+            Grant(index, claim.TakesRest ? held + free : kept,
                 claim.Cost - held > inNamespace
                     ? $"needs {claim.Cost} {unit}, and its namespace may use {namespaceMax} in total"
                     : $"needs {claim.Cost} {unit}, and too few are left of the {sharedMax} that all namespaces share");
@@ -87,7 +90,7 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
             var change = amount - grants[index].Amount;
             used[claims[index].Namespace] = used.GetValueOrDefault(claims[index].Namespace) + change;
             total += change;
-            grants[index] = new(amount, shortage);
+            grants[index] = new(amount, shortage, amount < claims[index].CostMin);
         }
     }
 }

@@ -34,7 +34,7 @@ public sealed class SharedBudgetTests : IDisposable
             var results = claims.Zip(budget.Allocate(claims, limitsNamespaces: true)).ToList();
             foreach (var (claim, grant) in results)
             {
-                Assert.Equal(grant.Shortage is null ? claim.Cost : 0, grant.Amount);
+                Assert.Equal(grant.Shortage is null ? claim.Cost : before.GetValueOrDefault(claim.Key), grant.Amount);
                 Assert.True(grant.Shortage is null || claim.Cost > before.GetValueOrDefault(claim.Key));
             }
 
@@ -68,7 +68,10 @@ public sealed class SharedBudgetTests : IDisposable
         // Each call starts from the files, as a restarted agent does.
         Assert.Equal(["old 2000x1", "young 7000x2", "old: each port reaches only some of its endpoints"],
             Serve(new(Cache), ("old", 2000, 4), young));
-        Assert.Equal(["young 7000x2", "old: it is not served"], Serve(new(Cache), ("old", 7000, 1), young));
+        Assert.Equal(["old 2001x1", "young 7000x2", "old: each port reaches only some of its endpoints"],
+            Serve(new(Cache), ("old", 2001, 4), young));
+        Assert.Equal(["old 2001x1", "young 7000x2", "old: its last ports are not served"],
+            Serve(new(Cache), ("old", 7000, 1), young));
     }
 
     [Fact]
@@ -147,6 +150,28 @@ public sealed class SharedBudgetTests : IDisposable
         }
 
         Assert.Equal([red], (await ports.SetAsync([(blue, [rule]), (red, [rule])])).Keys);
+    }
+
+    [Fact]
+    public async Task A_load_balancer_that_outgrows_its_budget_keeps_its_open_ports()
+    {
+        var (grown, _) = ServiceWith("big", 251, 0);
+        var before = grown with { Spec = grown.Spec with { Ports = grown.Spec.Ports[1..] } };
+        Assert.Empty(await ExposeAsync(before, new(Cache)));
+        Assert.Contains("so only 250 are open", Assert.Single(await ExposeAsync(grown, Isolated())).Message);
+        Assert.Empty(await ExposeAsync(before, Isolated()));
+
+        async Task<List<NetworkWarning<Service>>> ExposeAsync(Service service, NodeBudgets budgets)
+        {
+            await using var ports = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System);
+            var problems = new List<NetworkWarning<Service>>();
+            var rules = Assert.Single(LoadBalancerController.WithinBudgets(
+                    [new(service, [], "n", IPAddress.Loopback)], budgets, ports, problems))
+                .Rules.ConvertAll(rule => rule with { PortUse = LoadBalancerUse.BoundByPod });
+            Assert.Equal(Enumerable.Range(2, 250), rules.Select(rule => rule.Port));
+            Assert.Empty(await ports.SetAsync([(new("red", "big"), rules)]));
+            return problems;
+        }
     }
 
     private NodeBudgets Isolated()
