@@ -114,7 +114,8 @@ internal sealed class ApiRelay : IAsyncDisposable
 
     /// <summary>
     /// Sends the client's ClientHello to one server after another, and returns the first that responds, or null. A
-    /// connect alone proves nothing: the kernel of a frozen server still accepts connections.
+    /// connect alone proves nothing: the kernel of a frozen server still accepts connections. A TLS alert is passed on
+    /// only if no server continues the handshake.
     /// </summary>
     private async Task<Socket?> HandshakeAsync(Socket client)
     {
@@ -124,7 +125,7 @@ internal sealed class ApiRelay : IAsyncDisposable
         var untried = new Queue<Uri>(_servers().Distinct().OrderBy(
             server => _failedAt.TryGetValue(server, out var at) && _time.GetElapsedTime(at) < Penalty));
         var attempts = new List<Task<Socket?>>();
-        Socket? winner = null;
+        Socket? winner = null, alerting = null;
         while (winner is null && (untried.Count > 0 || attempts.Count > 0))
         {
             if (untried.TryDequeue(out var server)) attempts.Add(TryServerAsync(server, hello, done.Token));
@@ -132,11 +133,23 @@ internal sealed class ApiRelay : IAsyncDisposable
             await ((Task)first).WaitAsync(untried.Count > 0 ? Stagger : Timeout.InfiniteTimeSpan, _time)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (first.IsCompleted && attempts.Remove(await first)) winner = await await first;
+            if (winner is null || !HasSentAlert(winner)) continue;
+            alerting?.Dispose();
+            (alerting, winner) = (winner, null);
         }
 
         await done.CancelAsync();
         foreach (var loser in await Task.WhenAll(attempts)) loser?.Dispose();
-        return winner;
+        if (winner is not null) alerting?.Dispose();
+        return winner ?? alerting;
+    }
+
+    // Does not block, because the first byte has arrived.
+    private static bool HasSentAlert(Socket server)
+    {
+        const byte alert = 21;
+        Span<byte> type = stackalloc byte[1];
+        return server.Receive(type, SocketFlags.Peek, out _) == 0 || type[0] == alert;
     }
 
     private async Task<Socket?> TryServerAsync(Uri server, byte[] hello, CancellationToken cancellationToken)

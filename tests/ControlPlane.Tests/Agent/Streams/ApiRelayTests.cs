@@ -13,6 +13,8 @@ namespace ControlPlane.Tests.Agent.Streams;
 
 public sealed class ApiRelayTests : IDisposable
 {
+    private const byte Alert = 21, Handshake = 22;
+
     private readonly Scratch _scratch = new();
 
     public void Dispose() => _scratch.Dispose();
@@ -43,6 +45,32 @@ public sealed class ApiRelayTests : IDisposable
             var body = await connection.FetchAsync(HttpMethod.Get, "/cacerts");
             Assert.Equal(identity.AuthorityPem, System.Text.Encoding.UTF8.GetString(body));
         }
+    }
+
+    [Theory]
+    [InlineData(Handshake)]
+    [InlineData(Alert)]
+    public async Task A_TLS_alert_reaches_the_client_only_if_every_server_sends_one(byte secondResponse)
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        using TcpListener first = new(IPAddress.Loopback, 0), second = new(IPAddress.Loopback, 0);
+        first.Start();
+        second.Start();
+        Uri[] servers = [new($"https://{first.LocalEndpoint}"), new($"https://{second.LocalEndpoint}")];
+        await using var relay =
+            new ApiRelay(_scratch.DirectoryPath, () => servers, TimeProvider.System, NullLogger.Instance);
+        using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await client.ConnectAsync(relay.Open(), timeout.Token);
+        await client.SendAsync(new byte[] { Handshake, 3, 1, 0, 1, 0 }, timeout.Token);
+
+        using var failing = await first.AcceptSocketAsync(timeout.Token);
+        await failing.SendAsync(new[] { Alert }, timeout.Token);
+        using var next = await second.AcceptSocketAsync(timeout.Token);
+        await next.SendAsync(new[] { secondResponse }, timeout.Token);
+
+        var received = new byte[1];
+        await client.ReceiveAsync(received, timeout.Token);
+        Assert.Equal(secondResponse, received[0]);
     }
 
     [Fact]
