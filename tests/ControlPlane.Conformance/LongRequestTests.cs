@@ -44,6 +44,9 @@ public sealed class LongRequestTests(DevServer server) : IClassFixture<DevServer
 
         // Each quote takes three bytes of the URL. The first request of a connection does not know the limit yet.
         var quotes = new string('"', 100_000);
+        await kubectl.OkAsync("exec", "long", "--", "true", quotes, quotes, quotes);
+        var tooLong = await kubectl.RunAsync(["exec", "long", "--", "true", .. Enumerable.Repeat(quotes, 6)]);
+        Assert.Contains("send it on stdin", tooLong.Error);
         var groups = Enumerable.Repeat($"--as-group={quotes}", 11);
         var listed = await kubectl.RunAsync(["get", "--raw", "/api", "--as=a", .. groups]);
         var executed = await kubectl.RunAsync(["exec", "long", "--", "true", .. Enumerable.Repeat(quotes, 8)]);

@@ -1,5 +1,7 @@
 using System.Net.WebSockets;
 using System.Text.Json;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Sessions;
@@ -10,6 +12,9 @@ namespace ControlPlane.ApiServer.Sessions;
 /// </summary>
 internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
 {
+    // Agents close the session of a larger request without responding.
+    private const int RequestSizeMaxBytes = 1024 * 1024;
+
     private const int ResponseSizeMaxBytes = 64 * 1024;
 
     private readonly SemaphoreSlim _sending = new(1, 1);
@@ -22,7 +27,15 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
     /// <returns>Null if the session is open; otherwise the agent's error.</returns>
     public async Task<AgentRefusal?> BeginAsync(SessionRequest request, CancellationToken cancellationToken)
     {
-        var bytes = JsonSerializer.SerializeToUtf8Bytes(request, PodSessionJson.Default.SessionRequest);
+        // The default encoder would write six bytes for each quote of a script.
+        var bytes = StoredForm.Encode(
+            writer => JsonSerializer.Serialize(writer, request, PodSessionJson.Default.SessionRequest));
+        if (bytes.Length > RequestSizeMaxBytes)
+        {
+            throw ApiErrors.TooLarge(
+                $"the command has {bytes.Length} bytes as JSON, the limit is {RequestSizeMaxBytes}; send it on stdin");
+        }
+
         await socket.SendAsync(bytes, WebSocketMessageType.Text, endOfMessage: true, cancellationToken);
         var response = new byte[ResponseSizeMaxBytes];
         for (var length = 0; length < response.Length;)
