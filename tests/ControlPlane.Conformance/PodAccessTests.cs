@@ -128,7 +128,8 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
 
         Assert.Equal($"{PodPath}/proxy/", $"{(await _http.GetAsync($"{PodPath}/proxy")).Headers.Location}");
         Assert.Equal($"{PodPath}/proxy/new", $"{(await _http.GetAsync($"{PodPath}/proxy/old")).Headers.Location}");
-        Assert.Equal($"<a href=\"{service}/proxy/next\">", await _http.GetStringAsync($"{service}/proxy/page"));
+        Assert.Equal($"<a href=\"{service}/proxy/next\"><a href=\"http://127.0.0.1:9100/\">",
+            await _http.GetStringAsync($"{service}/proxy/page"));
         using var options = await _http.SendAsync(new(HttpMethod.Options, $"{PodPath}/proxy/a"));
         Assert.Equal("OPTIONS /a ", await options.Content.ReadAsStringAsync());
         Assert.Equal(HttpStatusCode.ServiceUnavailable, (await _http.GetAsync($"{service}:81/proxy/")).StatusCode);
@@ -158,7 +159,7 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
 
         if (http.Request.Path == "/page")
         {
-            var page = "<a href=\"/next\">";
+            var page = "<a href=\"/next\"><a href=\"http://127.0.0.1:9100/\">";
             (http.Response.ContentType, http.Response.ContentLength) = ("text/html; charset=utf-8", page.Length);
             await http.Response.WriteAsync(page);
             return;

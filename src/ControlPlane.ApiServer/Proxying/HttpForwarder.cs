@@ -31,17 +31,18 @@ internal static class HttpForwarder
         if (response.Headers.Location is { } location)
         {
             response.Headers.Remove("Location");
-            response.Headers.TryAddWithoutValidation("Location", ThroughProxy(location.OriginalString));
+            response.Headers.TryAddWithoutValidation("Location", ThroughProxy(location.OriginalString, true));
         }
 
-        await RespondAsync(http, response, cancellationToken, new(ThroughProxy));
+        await RespondAsync(http, response, cancellationToken, new(link => ThroughProxy(link, false)));
 
-        // Rewrites a redirect or link within the backend.
-        string ThroughProxy(string url) =>
+        // Rewrites a redirect or link within the backend. A backend's redirect can combine the request's host with its
+        // own port, but a link to another port leads to another service.
+        string ThroughProxy(string url, bool isRedirect) =>
             url.StartsWith($"{prefix}/", StringComparison.Ordinal) ? url
             : url is ['/'] or ['/', not '/', ..] ? prefix + url
             : Uri.TryCreate(url, UriKind.Absolute, out var to)
-                && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)
+                && (to.Authority == http.Request.Host.Value || (isRedirect && to.Host == http.Request.Host.Host))
                 ? prefix + to.PathAndQuery + to.Fragment
                 : url;
     }

@@ -82,7 +82,9 @@ internal sealed class PodDialer(ApiPipeline pipeline, AgentSessions sessions)
 
     private static int PortOf(JsonObject pod, string port)
     {
-        var declared = pod.Items("spec", "containers").SelectMany(container => container.Items("ports"))
+        var declared = pod.Items("spec", "containers")
+            .Concat(port.Length == 0 ? [] : pod.Items("spec", "initContainers"))
+            .SelectMany(container => container.Items("ports"))
             .FirstOrDefault(one => port.Length == 0 || one.Text("name") == port);
         return (int?)declared.Number("containerPort") ?? (port.Length == 0 ? 80 : ParsePort(port));
     }
