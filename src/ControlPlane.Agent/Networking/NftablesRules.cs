@@ -26,7 +26,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
     private readonly string _table = TableOf(data);
     private readonly string _proxyMarkerFile = ProxyMarkerOf(data);
     private readonly Lock _lock = new();
-    private readonly UdpFlows _udpFlows = new();
+    private readonly UdpFlows _udpFlows = new(NetlinkSocket.ForRoutes);
     private readonly Dictionary<string, ImmutableArray<DnatRule>> _rulesByOwner = [];
     private IPNetwork? _written;
     private ImmutableArray<IPNetwork> _clusterPodCidrs = [IPNetwork.Parse(ClusterNetwork.Pods)];

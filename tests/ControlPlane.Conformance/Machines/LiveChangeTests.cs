@@ -9,6 +9,7 @@ namespace ControlPlane.Conformance.Machines;
 public sealed class LiveChangeTests : IAsyncDisposable
 {
     private const string Space = "/api/v1/namespaces/live";
+    private const string Web = $"{Space}/services/web";
     private const string NodePath = "/api/v1/nodes/machine-1";
     private const string Tools = "image: localhost/tools:1, imagePullPolicy: Never";
 
@@ -26,7 +27,7 @@ public sealed class LiveChangeTests : IAsyncDisposable
     public async Task Each_mutable_field_of_a_running_pod_and_of_a_Service_takes_effect()
     {
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
-        await _pool.StartAsync("usual");
+        await _pool.StartAsync("usual", "usual");
         _cluster = new(_pool.KubeConfig);
         await LoadAsync("web:1", TestImage.Nginx("one\n"));
         await LoadAsync("web:2", TestImage.Nginx("two\n"));
@@ -37,6 +38,8 @@ public sealed class LiveChangeTests : IAsyncDisposable
 
         await ChangeContainersAsync();
         await ChangeServiceAsync();
+        await ChangeExposureAsync();
+        await ChangeSidecarAsync();
         await AttachAsync();
         await UseExtendedResourceAndEphemeralVolumeAsync();
         await ChangeLifetimeAsync();
@@ -79,7 +82,6 @@ public sealed class LiveChangeTests : IAsyncDisposable
     // Pod a responds with "one" and pod b with "two".
     private async Task ChangeServiceAsync()
     {
-        const string Web = $"{Space}/services/web";
         var address = (await _cluster.CreateAsync($"{Space}/services",
             "{metadata: {name: web}, spec: {selector: {name: a}, ports: [{port: 80}]}}")).Text("spec", "clusterIP");
         await UntilPrintsAsync("a", Responses($"{address}:80"), "one\n");
@@ -100,6 +102,75 @@ public sealed class LiveChangeTests : IAsyncDisposable
         // Prints the distinct responses to 30 connections.
         static string Responses(string target) =>
             $"curl -s -m 2 --fail-early -H 'Connection: close' 'http://{target}/?[1-30]' | sort -u";
+    }
+
+    // The client is machine-2, which has no pod of the Service.
+    private async Task ChangeExposureAsync()
+    {
+        // A node gets the rules of Services with its first container.
+        await LoadAsync("tools:1", TestImage.Of([], [TestImage.Binaries("sleep")]), "machine-2");
+        await StartAsync("idle", $"containers: [{{name: idle, {Tools}, command: [sleep, '999']}}]", node: "machine-2");
+        var service = await _cluster.PatchAsync(Web, "spec: {selector: {name: a}, sessionAffinity: None, "
+            + "ports: [{port: 81, targetPort: 80, nodePort: 30081}]}");
+        var (near, far) = (_pool.AddressOf(1), _pool.AddressOf(2));
+        await UntilRespondsAsync($"{far}:30081", "one");
+        await ClosesAsync($"{service.Text("spec", "clusterIP")}:81", "spec: {internalTrafficPolicy: Local}");
+        await ClosesAsync($"{far}:30081", "spec: {externalTrafficPolicy: Local}");
+        await ClosesAsync($"{near}:30081", "metadata: {labels: {service.kubernetes.io/service-proxy-name: other}}");
+        await _cluster.PatchAsync(Web, "{metadata: {labels: null}, spec: {externalTrafficPolicy: Cluster}}");
+        await ClosesAsync($"{far}:30081", "spec: {ports: [{port: 81, targetPort: 80, nodePort: 30082}]}");
+        await ClosesAsync($"{far}:30082", "spec: {ports: [{port: 81, targetPort: 79, nodePort: 30082}]}");
+
+        await _cluster.PatchAsync(Web, $"spec: {{externalIPs: [{near}], ports: [{{port: 81, targetPort: 80}}]}}");
+        await _cluster.PatchAsync("/api/v1/namespaces/kube-system/configmaps/controlplane-features",
+            $"data: {{external-ip-ranges: {near}/32}}");
+        await ClosesAsync($"{near}:81", $"spec: {{externalIPs: [{far}]}}");
+        await UntilRespondsAsync($"{far}:81", "closed");
+
+        await _cluster.PatchAsync(
+            Web, "spec: {type: LoadBalancer, externalIPs: null, ports: [{port: 82, targetPort: 80}]}");
+        await ClosesAsync($"{near}:82", $"spec: {{loadBalancerSourceRanges: [{near}/32]}}");
+        await _cluster.PatchAsync(Web, "spec: {loadBalancerSourceRanges: null}");
+        await ClosesAsync($"{near}:82", "spec: {type: ClusterIP}");
+
+        foreach (var (name, page) in ((string, string)[])[("a", "one\n"), ("b", "two\n")])
+        {
+            await KubectlAsync($"expose pod {name} --port 80");
+            await _cluster.PatchAsync(
+                Web, $"spec: {{type: ExternalName, externalName: {name}.live.svc.cluster.local}}");
+            await UntilPrintsAsync("a", "curl -s -m 2 web.live.svc.cluster.local.", page);
+        }
+
+        async Task ClosesAsync(string target, string patch)
+        {
+            await UntilRespondsAsync(target, "one");
+            await _cluster.PatchAsync(Web, patch);
+            await UntilRespondsAsync(target, "closed");
+        }
+    }
+
+    private async Task ChangeSidecarAsync()
+    {
+        await StartAsync("side", $$"""
+            initContainers:
+            - {name: proxy, image: localhost/web:1, imagePullPolicy: Never, restartPolicy: Always,
+              ports: [{name: http, containerPort: 80}], readinessProbe: {tcpSocket: {port: 79} } }
+            containers: [{name: shell, {{Tools}}, command: [sleep, "999"]}]
+            """);
+        var target = $"{_pool.AddressOf(2)}:30083";
+        await _cluster.CreateAsync($"{Space}/services", "{metadata: {name: side}, spec: {selector: {name: side}, "
+            + "type: NodePort, ports: [{port: 80, targetPort: http, nodePort: 30083}]}}");
+        await _cluster.UntilAsync($"{Space}/endpoints/side",
+            endpoints => endpoints.Items("subsets").Any(subset => subset.Items("notReadyAddresses").Any()));
+        await _cluster.PatchAsync($"{Space}/services/side", "spec: {publishNotReadyAddresses: true}");
+        await UntilRespondsAsync(target, "one");
+
+        await KubectlAsync("set image pod/side proxy=localhost/web:2");
+        await UntilRespondsAsync(target, "two");
+        Assert.Equal("two\n", await KubectlAsync($"get --raw {Space}/pods/side:http/proxy/"));
+
+        await _cluster.PatchAsync($"{Space}/services/side", "spec: {publishNotReadyAddresses: false}");
+        await UntilRespondsAsync(target, "closed");
     }
 
     private async Task AttachAsync()
@@ -167,12 +238,13 @@ public sealed class LiveChangeTests : IAsyncDisposable
             - {path: note, fieldRef: {fieldPath: "metadata.annotations['note']"} }
         """);
 
-    private async Task StartAsync(string name, string spec, int graceSeconds = 1)
+    private async Task StartAsync(string name, string spec, int graceSeconds = 1, string node = "machine-1")
     {
         var app = spec.Contains("name: web") ? "web" : name;
         await _cluster.CreateAsync($"{Space}/pods", $$"""
             metadata: {name: {{name}}, labels: {name: {{name}}, app: {{app}} } }
             spec:
+              nodeSelector: {kubernetes.io/hostname: {{node}} }
               terminationGracePeriodSeconds: {{graceSeconds}}
               {{spec.Replace("\n", "\n  ")}}
             """);
@@ -184,10 +256,14 @@ public sealed class LiveChangeTests : IAsyncDisposable
             () => _kubectl.RunAsync("-n", "live", "exec", pod, "-c", "shell", "--", "sh", "-c", script),
             result => anyOf.Contains(result.Output), JsonCluster.Timeout);
 
+    private Task<string> UntilRespondsAsync(string target, string expected) => Eventually.BecomesAsync(
+        () => _pool.OnAsync("machine-2", $"curl -s -m 1 --noproxy '*' {target} || echo closed"),
+        output => output.Trim() == expected, JsonCluster.Timeout);
+
     private Task<string> KubectlAsync(string command) => _kubectl.OkAsync(["-n", "live", .. command.Split(' ')]);
 
     /// <summary>Loads an image into the node, in the format of <c>docker save</c>.</summary>
-    private async Task LoadAsync(string name, TestImage image)
+    private async Task LoadAsync(string name, TestImage image, string node = "machine-1")
     {
         var layers = string.Join(',', image.Layers.Select((_, index) => $"\"{index}.tar\""));
         await File.WriteAllBytesAsync(_pool.Scratch["image.tar"], TestImage.Layer(
@@ -198,7 +274,7 @@ public sealed class LiveChangeTests : IAsyncDisposable
             .. image.Layers.Select((layer, index) => Entry($"{index}.tar", layer)),
         ]));
         Assert.Contains($"localhost/{name}",
-            await _pool.OnAsync("machine-1", $"'{BinaryProcess.BinaryPath}' image load --data . ../image.tar 2>&1"));
+            await _pool.OnAsync(node, $"'{BinaryProcess.BinaryPath}' image load --data . ../image.tar 2>&1"));
 
         static TarEntry Entry(string path, byte[] content) =>
             new PaxTarEntry(TarEntryType.RegularFile, path) { DataStream = new MemoryStream(content) };

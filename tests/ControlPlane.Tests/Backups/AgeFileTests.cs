@@ -51,6 +51,14 @@ public sealed class AgeFileTests
         foreach (var bytes in damaged) await Assert.ThrowsAsync<InvalidDataException>(() => DecryptAsync(bytes, key));
     }
 
+    [Fact]
+    public async Task An_armored_file_is_named_as_such()
+    {
+        var error = await Assert.ThrowsAsync<InvalidDataException>(
+            () => DecryptAsync("-----BEGIN AGE ENCRYPTED FILE-----\n"u8.ToArray(), AgeKeys.NewPrivate()));
+        Assert.Contains("ASCII-armored", error.Message);
+    }
+
     private static async Task<byte[]> EncryptAsync(byte[] plain, params byte[][] keys)
     {
         using var output = new MemoryStream();

@@ -8,7 +8,7 @@ namespace ControlPlane.Agent.Networking.Nftables;
 /// Deletes stale UDP flows from conntrack. The kernel picks a flow's endpoint once and UDP has no close, so a client
 /// that keeps sending would stay pinned to a deleted pod. Not thread-safe.
 /// </summary>
-internal sealed class UdpFlows
+internal sealed class UdpFlows(Func<NetlinkSocket> openRoutes)
 {
     private const int ConntrackGet = 1 << 8 | 1, ConntrackDelete = 1 << 8 | 2, Dump = 0x300;
     private const int OriginalTuple = 1, ReplyTuple = 2, Zone = 18;
@@ -43,7 +43,7 @@ internal sealed class UdpFlows
 
     private void DeleteChanged()
     {
-        using var routes = NetlinkSocket.ForRoutes();
+        using var routes = openRoutes();
         var local = routes.ListAddresses();
         using var socket = NetlinkSocket.ForNetfilter();
         socket.Add("list conntrack entries", ConntrackGet, Dump, NftablesBatch.Message());

@@ -83,6 +83,18 @@ public sealed class NftablesRulesTests
         Assert.Equal([IPAddress.Loopback, Range.BaseAddress], routes.ListAddresses());
     });
 
+    [Fact]
+    public void A_failed_cleanup_of_UDP_flows_is_repeated_until_it_succeeds() => InOwnNetwork(_ =>
+    {
+        var attempts = 0;
+        var flows = new UdpFlows(() => ++attempts == 1 ? throw new IOException() : NetlinkSocket.ForRoutes());
+        DnatRule[] rules = [new(ClusterIp, DnatRule.Udp, 8125, [new(IPAddress.Loopback, 1)])];
+        Assert.Throws<IOException>(() => flows.DeleteStale(rules));
+        flows.DeleteStale(rules);
+        flows.DeleteStale(rules);
+        Assert.Equal(2, attempts);
+    });
+
     private static UdpClient Listen() =>
         new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMilliseconds } };
 

@@ -41,6 +41,10 @@ public sealed class OpenApiDocumentsTests
     }
 
     [Fact]
+    public void Empty_parameter_lists_are_omitted_as_by_Go() =>
+        Assert.DoesNotContain("\"parameters\":[]", Parse(OpenApiDocuments.V3(Registry, "", "v1")).ToJsonString());
+
+    [Fact]
     public void Kubectl_finds_fieldValidation_at_the_patch_operation_of_a_kind()
     {
         foreach (var resource in Registry.All.Where(resource => resource.Verbs.Contains("patch")))

@@ -25,6 +25,15 @@ public sealed class ProtobufTranscoderTests
             .Where(resource => resource.Verbs.Contains("create") && resource.Plural != "customresourcedefinitions")
             .Select(resource => resource.Kind.ToString())];
 
+    [Fact]
+    public void Quotes_in_fieldsV1_are_escaped_as_by_Go()
+    {
+        var encoded = ProtobufTranscoder.TryEncode(JsonNode.Parse("""
+            {"apiVersion":"v1","kind":"Pod","metadata":{"managedFields":[{"fieldsV1":{"v:\"a\"":{}}}]}}
+            """)!.AsObject())!;
+        Assert.True(encoded.AsSpan().IndexOf("""{"v:\"a\"":{}}"""u8) >= 0);
+    }
+
     [Theory]
     [InlineData("""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}""",
         "6b3873000a0f0a0276311209436f6e6669674d617012050a030a01611a002200")]
