@@ -54,7 +54,8 @@ internal sealed class ConversionWebhooks(BackendClient backends)
                 batch.Add(i);
             }
 
-            var converted = await CallAsync([.. batch.Select(i => Parse(stored[i]))], target, cancellationToken);
+            var converted = await CallAsync(
+                [.. batch.Select(i => InOwnVersion(stored[i], target))], target, cancellationToken);
             foreach (var (i, document) in batch.Zip(converted))
             {
                 results[i] = Remember(KeyOf(stored[i], target), Finish(stored[i], document, target));
@@ -163,6 +164,14 @@ internal sealed class ConversionWebhooks(BackendClient backends)
         CustomKind.Of(target)!.Prune(document);
         CustomKind.Of(target)!.FillIn(document);
         return document;
+    }
+
+    // The schema of the object's version may have changed since it was stored.
+    private static JsonObject InOwnVersion(Record stored, ResourceDescriptor anyVersion)
+    {
+        var document = Parse(stored);
+        return CustomKind.Of(anyVersion)!.FindVersion(document.Text("apiVersion")) is { } own
+            ? Normalize(document, own) : document;
     }
 
     private static Record Finish(Record stored, JsonObject document, ResourceDescriptor target) =>

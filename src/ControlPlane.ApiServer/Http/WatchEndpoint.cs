@@ -51,7 +51,8 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
             : null;
         using var cursor = await pipeline.WatchAsync(
             selection, snapshot?.Revision ?? revision
-                ?? (await pipeline.Context.Store.ReadAsync(ending.Token)).Revision.Value, ending.Token);
+                ?? (await pipeline.Context.Store.ReadAsync(ending.Token)).Revision.Value, ending.Token,
+            isConverted: true);
 
         if (http.WebSockets.IsWebSocketRequest)
         {

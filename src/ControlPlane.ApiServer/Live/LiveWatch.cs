@@ -57,7 +57,8 @@ internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
             yield return Bookmark(afterRevision.Value);
         }
 
-        using var cursor = await pipeline.WatchAsync(selection, afterRevision.Value, cancellationToken);
+        using var cursor =
+            await pipeline.WatchAsync(selection, afterRevision.Value, cancellationToken, isConverted: true);
         await using var cancelled = cancellationToken.UnsafeRegister(
             static state => ((WatchCursor)state!).Wake(), cursor);
         var changes = new List<SelectedChange>();

@@ -224,12 +224,14 @@ internal sealed class ApiPipeline : IAsyncDisposable
     /// A client can be ahead of this server but never ahead of a quorum. If it is, its revision comes from another
     /// cluster or predates a restore, and the cursor's first read fails so that it lists again.
     /// </remarks>
+    /// <param name="isConverted">Whether the caller passes the changes to <see cref="ConvertAsync"/>.</param>
     public async ValueTask<WatchCursor> WatchAsync(
-        Selection selection, long afterRevision, CancellationToken cancellationToken)
+        Selection selection, long afterRevision, CancellationToken cancellationToken, bool isConverted = false)
     {
         var isOfAnotherHistory = afterRevision > Context.Store.Latest.Revision.Value
             && afterRevision > (await Context.Store.ReadAsync(cancellationToken)).Revision.Value;
-        return Feeds.Open(Current(selection), afterRevision, isOfAnotherHistory);
+        var current = Current(selection);
+        return Feeds.Open(isConverted ? current.DeferFields() : current, afterRevision, isOfAnotherHistory);
     }
 
     /// <summary>Converts the changes that a cursor has read, if their kind has a conversion webhook.</summary>
@@ -238,8 +240,24 @@ internal sealed class ApiPipeline : IAsyncDisposable
         WatchCursor cursor, List<SelectedChange> changes, CancellationToken cancellationToken)
     {
         var resource = cursor.Selection.Resource;
+        if (!ConversionWebhooks.Apply(resource) || changes.Count == 0) return;
+        await ConvertEachAsync(resource, changes, cancellationToken);
+        if (cursor.Selection.DeferredFields is not { } fields) return;
+        var before = changes.ConvertAll(
+            one => one.Type == WatchEventType.Modified ? one with { UsesPrevious = true } : one);
+        await ConvertEachAsync(resource, before, cancellationToken);
+        var selected = changes.Zip(before, (one, old) => one.Filter(fields, old)).OfType<SelectedChange>().ToList();
+        changes.Clear();
+        changes.AddRange(selected);
+        // The caller waits if no change is left, but the feed may have ended.
+        if (changes.Count == 0) cursor.Wake();
+    }
+
+    private async Task ConvertEachAsync(
+        ResourceDescriptor resource, List<SelectedChange> changes, CancellationToken cancellationToken)
+    {
         // The feed of a CRD that has only just got its webhook is about to end.
-        if (!ConversionWebhooks.Apply(resource) || changes.Exists(change => change.Change.Stored is null)) return;
+        if (changes.Exists(change => change.Change.Stored is null)) return;
         var records = await Context.Conversions.ConvertAsync(
             [.. changes.Select(one => (one.UsesPrevious ? one.Change.Stored?.Previous : one.Change.Stored?.Current)!)],
             resource, cancellationToken);

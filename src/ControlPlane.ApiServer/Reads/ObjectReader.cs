@@ -37,7 +37,7 @@ internal sealed class ObjectReader(PipelineContext context)
     /// </exception>
     public async ValueTask<ListPage> ListAsync(ListRequest request, CancellationToken cancellationToken)
     {
-        var selection = request.Selection;
+        var selection = request.SkipsConversionWebhook ? request.Selection : request.Selection.DeferFields();
         var prefix = ObjectKeys.Prefix(selection.Resource, selection.Namespace);
         ReadOnlyMemory<byte> start = prefix;
         StoreView view;
@@ -59,11 +59,13 @@ internal sealed class ObjectReader(PipelineContext context)
             (view, candidates) = await _podsByNode.FindAsync(node, view, cancellationToken);
         }
 
-        var page = List(view, request, prefix, candidates);
+        var page = List(view, request with { Selection = selection }, prefix, candidates);
         if (selection.IsRedacted) return page with { Records = [.. page.Records.Select(NetworkFields.OfPod)] };
-        return request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)
-            ? page
-            : page with { Records = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken) };
+        if (request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)) return page;
+        var converted = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken);
+        // A page may be shorter than its limit, or empty, and still have a continue token.
+        return selection.DeferredFields is null ? page with { Records = converted }
+            : page with { Records = [.. converted.Where(request.Selection.Matches)], RemainingCount = null };
     }
 
     /// <summary>Returns a view of the store with the requested consistency.</summary>

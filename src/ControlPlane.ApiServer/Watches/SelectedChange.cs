@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Selectors;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Storage;
 
@@ -30,4 +31,19 @@ internal readonly record struct SelectedChange(
         Other is null && Converted is null ? Change.Encodings(UsesPrevious) : new EncodingCache(Object);
 
     public long Revision => Change.Revision;
+
+    /// <summary>Returns the change as seen through a further selector, or null if it is not visible.</summary>
+    /// <param name="previous">This change with the previous state. Read only for a modification.</param>
+    public SelectedChange? Filter(FieldSelector fields, SelectedChange previous)
+    {
+        var matches = fields.Matches(Object.ToDocument());
+        if (Type != WatchEventType.Modified) return matches ? this : null;
+        return (fields.Matches(previous.Object.ToDocument()), matches) switch
+        {
+            (true, true) => this,
+            (false, true) => this with { Type = WatchEventType.Added },
+            (true, false) => previous with { Type = WatchEventType.Deleted },
+            _ => null,
+        };
+    }
 }

@@ -108,11 +108,15 @@ internal sealed class Update(
         var stored = Encode(document, key.Resource);
         _result = WriteSteps.ToObject(document, stored, key.Resource);
         if (request.IsRemoval) return Transaction.DeleteIf(record.Key, record.Modified);
-        // Rewriting an object unchanged is how users migrate it to a new storage version.
-        if (CustomKind.Of(key.Resource) is { } custom
-            && !ConversionWebhooks.HasVersion(request.View.Get(record.Key.Span)!, custom.StoredAs))
+        if (CustomKind.Of(key.Resource) is { } custom && request.View.Get(record.Key.Span) is { } unconverted)
         {
-            return Transaction.PutIf(record.Key, record.Modified, stored);
+            // The change may be in fields that the storage version lacks.
+            if (stored.AsSpan().SequenceEqual(unconverted.Value.Span)) return null;
+            // Rewriting an object unchanged is how users migrate it to a new storage version.
+            if (!ConversionWebhooks.HasVersion(unconverted, custom.StoredAs))
+            {
+                return Transaction.PutIf(record.Key, record.Modified, stored);
+            }
         }
 
         // A no-op write creates no revision and no event.

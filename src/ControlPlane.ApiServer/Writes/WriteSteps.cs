@@ -77,11 +77,12 @@ internal static class WriteSteps
         Validate(draft);
     }
 
-    /// <summary>Encodes a document for storage.</summary>
+    /// <summary>Encodes a document for storage. A custom object may gain defaults.</summary>
     /// <exception cref="ApiException">413 if the object is too large.</exception>
     public static byte[] Encode(JsonObject document, ResourceDescriptor resource)
     {
-        var bytes = VersionConversion.Encode(document, resource);
+        var bytes = resource.Custom is null ? VersionConversion.Encode(document, resource)
+            : StoredForm.Encode(WithStorageDefaults(document, resource));
         if (bytes.Length <= StoredSizeMax) return bytes;
         if (FieldTracking.TryDiscard(document)) return Encode(document, resource);
         throw ApiErrors.TooLarge($"{resource.Kind.Kind} \"{document.Metadata().Text("name")}\" is too large:"
@@ -111,6 +112,16 @@ internal static class WriteSteps
     /// <param name="revision">0 for a dry-run create, which has none.</param>
     public static ResourceObject At(this ResourceObject result, long revision) =>
         revision > 0 ? ResourceObject.FromStored(result.Key, result.Uid, revision, result.Content) : result;
+
+    // Kubernetes applies these at each read. The request's defaults are not enough: it may use another version, a
+    // create drops the status, and an update restores the spec or the status.
+    private static JsonObject WithStorageDefaults(JsonObject document, ResourceDescriptor resource)
+    {
+        var storage = CustomKind.Of(VersionConversion.StoredAs(resource))!;
+        var stored = VersionConversion.NeedsConversion(resource) ? storage.Convert(document) : document;
+        storage.FillIn(stored);
+        return stored;
+    }
 
     // The document's namespace and name must match the request's.
     private static void RequireMatchingName(Draft draft)

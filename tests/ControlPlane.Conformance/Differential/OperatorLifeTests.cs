@@ -20,7 +20,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
 
     private readonly ServerPair _servers = shared.Pair;
     private readonly Comparison _both = new(shared.Pair);
-    private string _group = "", _conversion = "{strategy: None}";
+    private string _group = "", _conversion = "{strategy: None}", _statusDefault = "", _versionWithDefault = "";
     private int _revision;
 
     private string Definition => $"{Definitions}/notes.{_group}";
@@ -31,11 +31,107 @@ public sealed class OperatorLifeTests(SharedServers shared)
     [SlowFact(budgetSeconds: 300)]
     public async Task With_a_conversion_webhook()
     {
-        await using var backend = await FakeBackend.StartAsync();
+        await using var backend = await StartWebhookAsync();
+        await RunAsync("converted.test");
+    }
+
+    // Flux defaults the status, so that clients can tell a new object from a ready one.
+    [SlowFact(budgetSeconds: 300)]
+    public async Task Objects_have_the_defaults_of_their_storage_version()
+    {
+        (_group, _statusDefault) = ("defaults.test", "default: {size: 8},");
+        await _servers.StartAsync();
+        await DefineAsync("v1", "v1");
+        await PrepareAsync("old", "v1");
+        await _both.SendAsync("GET", Notes("v1"));
+
+        _versionWithDefault = "v2";
+        await DefineAsync("v2", "v1", "v2");
+        await _both.SendAsync("POST", Notes("v1"), Note("v1", "name: new"));
+        await _both.SendAsync("PATCH", $"{Notes("v1")}/old-merge", "{spec: {size: 2}}");
+        await _both.SendAsync("PATCH", $"{Notes("v2")}/old-status/status", "{status: {size: 2}}");
+        await _both.SendAsync("GET", Notes("v2"));
+        _both.AssertNoDifference();
+    }
+
+    [SlowFact(budgetSeconds: 300)]
+    public async Task A_conversion_webhook_sees_a_default_that_is_newer_than_the_object()
+    {
+        await using var backend = await StartWebhookAsync();
+        _group = "later.test";
+        await _servers.StartAsync();
+        await DefineAsync("v1", "v1", "v2");
+        await _both.SendAsync("POST", Notes("v1"), Note("v1", "name: old"));
+        _versionWithDefault = "v1";
+        await DefineAsync("v1", "v1", "v2");
+        Assert.Equal("d", (await _both.SendAsync("GET", $"{Notes("v2")}/old")).Real.Body.Text("spec", "inV2"));
+        await _servers.SendAsync(HttpMethod.Delete, Definition, null);
+        await IsGoneAsync(Definition);
+        _both.AssertNoDifference();
+    }
+
+    [SlowFact(budgetSeconds: 300)]
+    public async Task A_field_selector_sees_the_result_of_the_conversion_webhook()
+    {
+        await using var backend = await StartWebhookAsync();
+        _group = "selected.test";
+        await _servers.StartAsync();
+        await DefineAsync("v1", "v1", "v2");
+        foreach (var name in "ab")
+        {
+            await _both.SendAsync("POST", Notes("v1"), Note("v1", $"name: {name}", $"inV1: {name}"));
+        }
+
+        var selected = $"{Notes("v2")}?fieldSelector=spec.inV2=a";
+        foreach (var (spec, type) in ((string, string)[])
+            [("inV1: a", "ADDED"), ("size: 2", "MODIFIED"), ("inV1: b", "DELETED"), ("size: 3", "")])
+        {
+            var listed = await _both.SendAsync("GET", selected);
+            await _both.SendAsync("PATCH", $"{Notes("v1")}/b", $"{{spec: {{{spec}}}}}");
+            // kube-apiserver responds with 429 until its watch cache is filled.
+            var (real, ours) = await Eventually.BecomesAsync(
+                () => _servers.GetEachAsync(WatchAfter(listed.Real), WatchAfter(listed.Ours)),
+                both => both.Real.IsSuccess && both.Real.Body.Text("type") == type, Deadline);
+            _both.Compare($"watch of {spec}", real, ours);
+        }
+
+        await _both.SendAsync("DELETE", $"{Notes("v2")}?fieldSelector=spec.inV2!=a");
+        Assert.Single((await _both.SendAsync("GET", Notes("v1"))).Ours.Body.Items("items"));
+        await _servers.SendAsync(HttpMethod.Delete, Definition, null);
+        await IsGoneAsync(Definition);
+        _both.AssertNoDifference();
+
+        string WatchAfter(Response list) =>
+            $"{selected}&watch=true&timeoutSeconds=1&resourceVersion={list.Body.Text("metadata", "resourceVersion")}";
+    }
+
+    // Otherwise the event would make an operator report it again, forever.
+    [SlowFact(budgetSeconds: 300)]
+    public async Task A_status_that_the_storage_version_cannot_hold_writes_nothing()
+    {
+        _group = "unstored.test";
+        await _servers.StartAsync();
+        await DefineAsync("v1", "v1", "v2");
+        var path = $"{Notes("v2")}/a";
+        await _both.SendAsync("POST", Notes("v2"), Note("v2", "name: a"));
+        // A manager's time would change every second.
+        await _both.SendAsync("PATCH", path, "{metadata: {managedFields: [{}]}}");
+        var first = await _both.SendAsync("PATCH", $"{path}/status", "{status: {inV2: a}}");
+        var second = await _both.SendAsync("PATCH", $"{path}/status", "{status: {inV2: a}}");
+        Assert.Equal((false, false), (Differs(first.Real, second.Real), Differs(first.Ours, second.Ours)));
+        _both.AssertNoDifference();
+    }
+
+    private static bool Differs(Response before, Response after) =>
+        before.Body.Text("metadata", "resourceVersion") != after.Body.Text("metadata", "resourceVersion");
+
+    private async Task<FakeBackend> StartWebhookAsync()
+    {
+        var backend = await FakeBackend.StartAsync();
         backend.Routes["/convert"] = ConvertAsync;
         _conversion = "{strategy: Webhook, webhook: {conversionReviewVersions: [v1], clientConfig: "
             + $"{{url: '{backend.Address}convert', caBundle: '{FakeBackend.CaBundle}'}}}}}}";
-        await RunAsync("converted.test");
+        return backend;
     }
 
     // spec.inV1 is spec.inV2 in the other version.
@@ -103,10 +199,13 @@ public sealed class OperatorLifeTests(SharedServers shared)
         _revision++;
         var entries = versions.Select(version => $$"""
             {name: {{version}}, served: true, storage: {{(version == storage ? "true" : "false")}},
+             selectableFields: [{jsonPath: .spec.in{{version.ToUpper()}} }],
              subresources: {status: {}, scale: {specReplicasPath: .spec.size, statusReplicasPath: .status.size} },
              schema: {openAPIV3Schema: {type: object, properties: {
-               status: {type: object, properties: {size: {type: integer} } },
-               spec: {type: object, properties: {size: {type: integer}, in{{version.ToUpper()}}: {type: string},
+               status: {type: object, {{_statusDefault}}
+                 properties: {size: {type: integer}, in{{version.ToUpper()}}: {type: string} } },
+               spec: {type: object, properties: {size: {type: integer},
+                 in{{version.ToUpper()}}: {type: string {{(version == _versionWithDefault ? ", default: d" : "")}} },
                  mode: {type: string, default: fast}, revision: {type: integer, maximum: {{_revision}} } } } } } } }
             """);
         var definition = Seeds.Parse($$"""
@@ -158,6 +257,9 @@ public sealed class OperatorLifeTests(SharedServers shared)
             "PATCH", $"{one}-apply?fieldManager=m&force=true", Note(version, $"name: {set}-apply", "size: 5"), Apply);
         await WriteBackAsync($"{one}-put");
         await WriteBackAsync($"{one}-put");
+        await ReplaceAsync($"{one}-put", "spec", "size");
+        await ReplaceAsync($"{one}-status/status", "status", "size");
+        await ReplaceAsync($"{one}-scale/scale", "spec", "replicas");
         await _both.SendAsync("DELETE", $"{one}-delete");
         await _both.SendAsync("DELETE", $"{one}-held");
         await _both.SendAsync("PATCH", $"{one}-held", "{metadata: {finalizers: [a.test/late]}}");
@@ -168,6 +270,15 @@ public sealed class OperatorLifeTests(SharedServers shared)
         await _both.SendAsync("DELETE", $"{one}-new");
     }
 
+    private async Task ReplaceAsync(string path, string part, string field)
+    {
+        var read = await _servers.SendAsync(HttpMethod.Get, path, null);
+        (read.Real.Body[part]![field], read.Ours.Body[part]![field]) = (7, 7);
+        var (real, ours) = await _servers.SendEachAsync(HttpMethod.Put, path, read.Real.Body, read.Ours.Body);
+        Assert.Equal(200, real.Code);
+        _both.Compare($"PUT {path}", real, ours);
+    }
+
     // This is how objects are migrated, so it must write exactly if the storage version has changed.
     private async Task WriteBackAsync(string path)
     {
@@ -175,9 +286,6 @@ public sealed class OperatorLifeTests(SharedServers shared)
         var (real, ours) = await _servers.SendEachAsync(HttpMethod.Put, path, read.Real.Body, read.Ours.Body);
         _both.Compare($"PUT {path}", real, ours);
         _both.Expect($"PUT {path} writes", Differs(read.Real, real), Differs(read.Ours, ours));
-
-        static bool Differs(Response before, Response after) =>
-            before.Body.Text("metadata", "resourceVersion") != after.Body.Text("metadata", "resourceVersion");
     }
 
     private async Task CollectOwnedObjectsAsync()

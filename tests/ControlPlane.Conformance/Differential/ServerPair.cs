@@ -79,6 +79,11 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         (await SendAsync(_ports[0], method, path, real.ToJsonString(), "application/json"),
             await SendAsync(_ports[1], method, path, ours.ToJsonString(), "application/json"));
 
+    /// <summary>Gets a path of its own from each server, for resource versions.</summary>
+    public async Task<(Response Real, Response Ours)> GetEachAsync(string real, string ours) =>
+        (await SendAsync(_ports[0], HttpMethod.Get, real, null, ""),
+            await SendAsync(_ports[1], HttpMethod.Get, ours, null, ""));
+
     /// <summary>Asks both servers whom a bearer token authenticates.</summary>
     public async Task<(Response Real, Response Ours)> ReviewSelfAsync(string token)
     {
