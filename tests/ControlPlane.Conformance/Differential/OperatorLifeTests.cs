@@ -239,8 +239,9 @@ public sealed class OperatorLifeTests(SharedServers shared)
     private async Task UseAsync(string set, string version)
     {
         var (all, one) = ($"{Notes(version)}?labelSelector=set={set}", $"{Notes(version)}/{set}");
-        // kube-apiserver's watch cache is rebuilt after a change of the definition.
-        var watch = $"{all}&watch=true&timeoutSeconds=1&fieldSelector=metadata.name={set}-put";
+        // kube-apiserver's watch cache is rebuilt after a change of the definition. Without resourceVersion=0 it would
+        // wait for etcd's latest revision, which it may not see until another object of this kind is written.
+        var watch = $"{all}&watch=true&resourceVersion=0&timeoutSeconds=1&fieldSelector=metadata.name={set}-put";
         var watched = await Eventually.BecomesAsync(() => _servers.SendAsync(HttpMethod.Get, watch, null),
             both => both.Real.Body.Text("type") == "ADDED", Deadline);
         _both.Compare(watch, watched.Real, watched.Ours);
