@@ -22,7 +22,7 @@ internal sealed class ServiceAllocator
 
     private static readonly byte[] Start = ObjectKeys.Prefix(Service.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
-    private static readonly ConditionalWeakTable<Store.Record, Allocations> Parsed = [];
+    private static readonly ConditionalWeakTable<Store.Record, ServiceAllocations> Parsed = [];
 
     private readonly JsonObject _spec;
     private readonly JsonObject _before;
@@ -90,6 +90,11 @@ internal sealed class ServiceAllocator
             }
 
             return;
+        }
+
+        if (_spec.Count("clusterIPs") > 1)
+        {
+            _warnings.Add("spec.clusterIPs[1]: has no effect: a Service has one cluster IP, of the family IPv4");
         }
 
         if (given.Length == 0) given = _spec.Texts("clusterIPs").FirstOrDefault(before);
@@ -206,15 +211,15 @@ internal sealed class ServiceAllocator
     // A namespace that is over the limit keeps its ports, and can exchange them.
     private void CheckNamespaceLimit(string @namespace)
     {
-        var count = NodePortsOf(_spec).Count;
-        if (count <= NodePortsOf(_before).Count || !_view.IsEnabled(ClusterFeature.TenantIsolation)) return;
+        var (count, before) = (ReservedPortsOf(_spec).Count, ReservedPortsOf(_before).Count);
+        if (count <= before || !_view.IsEnabled(ClusterFeature.TenantIsolation)) return;
         var start = ObjectKeys.Prefix(Service.Resource, @namespace);
         var used = _view.Range(start, ObjectKeys.EndOf(start))
-            .Sum(record => Parsed.GetValue(record, AllocationsOf).Ports.Count) - NodePortsOf(_before).Count;
+            .Sum(record => Parsed.GetValue(record, AllocationsOf).ReservedPorts.Count) - before;
         if (used + count <= NodePortsPerNamespaceMax) return;
         _errors.Forbidden("spec.ports", $"needs {count} node ports, and the namespace's other Services have {used} of "
             + $"the {NodePortsPerNamespaceMax} that it may use; remove ports, or set allocateLoadBalancerNodePorts: "
-            + "false on LoadBalancers");
+            + "false on LoadBalancers and keep their ports outside 30000-32767");
     }
 
     private void CheckPort(long given, string path)
@@ -239,27 +244,37 @@ internal sealed class ServiceAllocator
     private static HashSet<long> NodePortsOf(JsonObject? spec) =>
         [.. PortsOf(spec).Select(port => port.Number("nodePort")).Append(spec.Number(HealthCheckPort)).OfType<long>()];
 
+    // A node port would displace the built-in load balancer's listener on the same port.
+    private static HashSet<long> ReservedPortsOf(JsonObject? spec) =>
+        spec.Text("type") != "LoadBalancer" || spec.Text("loadBalancerClass") != "" ? NodePortsOf(spec) :
+        [
+            .. NodePortsOf(spec),
+            .. PortsOf(spec).Select(port => port.Number("port") ?? 0).Where(AddressPool.NodePorts.Contains),
+        ];
+
     // Visits all other Services, but parses each stored version only once.
     private Allocations AllocationsOfOthers(byte[] self)
     {
-        var taken = new Allocations([], []);
+        var (taken, isIsolated) = (new Allocations([], []), _view.IsEnabled(ClusterFeature.TenantIsolation));
         foreach (var record in _view.Range(Start, End))
         {
             if (record.Key.Span.SequenceEqual(self)) continue;
             var own = Parsed.GetValue(record, AllocationsOf);
-            foreach (var address in own.Addresses) taken.Addresses.Add(address);
-            foreach (var port in own.Ports) taken.Ports.Add(port);
+            if (own.Address is { } address) taken.Addresses.Add(address);
+            foreach (var port in isIsolated ? own.ReservedPorts : own.NodePorts) taken.Ports.Add(port);
         }
 
         return taken;
     }
 
-    private static Allocations AllocationsOf(Store.Record service)
+    private static ServiceAllocations AllocationsOf(Store.Record service)
     {
         var spec = StoredObjects.ToDocument(service).Object("spec");
         var stored = NetworkAddress.ReadLegacyIpv4(spec.Text("clusterIP"));
-        return new(stored is { } address ? [(long)address.Value] : [], NodePortsOf(spec));
+        return new((long?)stored?.Value, NodePortsOf(spec), ReservedPortsOf(spec));
     }
+
+    private sealed record ServiceAllocations(long? Address, HashSet<long> NodePorts, HashSet<long> ReservedPorts);
 
     private sealed record Allocations(HashSet<long> Addresses, HashSet<long> Ports);
 }

@@ -114,9 +114,9 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
         }
 
         var metadata = new JsonObject { ["name"] = name, ["namespace"] = set.Metadata.Namespace, ["labels"] = labels };
-        if (whole.Object("metadata", "annotations") is { } annotations)
+        foreach (var field in (ReadOnlySpan<string>)["annotations", "finalizers"])
         {
-            metadata["annotations"] = annotations.DeepClone();
+            if (whole.At("metadata", field) is { } value) metadata[field] = value.DeepClone();
         }
 
         if (set.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted == "Delete")

@@ -95,6 +95,38 @@ public sealed class TenancyTests
             + string.Join(", ", Enumerable.Range(1, count).Select(port => $"{{name: p{port}, port: {port}}}")) + "]}";
     }
 
+    [Fact]
+    public async Task With_tenant_isolation_a_node_port_cannot_displace_a_load_balancer()
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await api.CreateAsync(Service.Resource, "public", Balancing(2));
+        await api.CreateAsync(Service.Resource, "before", Requesting(30_001));
+        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
+            "metadata: {namespace: kube-system}, data: {tenant-isolation: 'true'}");
+
+        var error = await Assert.ThrowsAsync<ApiException>(
+            () => api.CreateAsync(Service.Resource, "after", Requesting(30_000)));
+        Assert.Contains("already allocated", error.Message);
+        error = await Assert.ThrowsAsync<ApiException>(() => api.CreateAsync(Service.Resource, "all", Balancing(2000)));
+        Assert.Contains("needs 2000 node ports", error.Message);
+
+        static string Requesting(int port) => $"spec: {{type: NodePort, ports: [{{port: 80, nodePort: {port}}}]}}";
+
+        static string Balancing(int count) => "spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: ["
+            + string.Join(", ", Enumerable.Range(30_000, count).Select(n => $"{{name: p{n}, port: {n}}}")) + "]}";
+    }
+
+    [Fact]
+    public async Task A_second_cluster_IP_draws_a_warning()
+    {
+        await using var api = await TestPipeline.StartAsync();
+        var request = TestPipeline.Request();
+        await api.CreateAsync(
+            Service.Resource, "a", "spec: {clusterIPs: [10.96.0.39, 'fd00::1'], ports: [{port: 80}]}", request);
+        Assert.StartsWith("spec.clusterIPs[1]: has no effect", Assert.Single(request.Warnings));
+    }
+
     [Theory]
     [InlineData(22, "not in the valid range")]
     [InlineData(30_080, "already allocated")]
