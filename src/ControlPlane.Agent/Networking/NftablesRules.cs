@@ -154,6 +154,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
             _proxies = new(time);
         }
 
+        if (_proxies is null && !_hasNftables) KeepHalfClosedConnections();
         _hasNftables = _proxies is null;
         if (_hasNftables) File.Delete(_proxyMarkerFile);
 
@@ -161,6 +162,21 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
         _proxies?.Set(forwards.FindAll(forward => forward.PortUse is null));
         _applied = forwards;
         if (_hasNftables) _udpFlows.DeleteStale(forwards);
+    }
+
+    // After the kernel's default of 60 s, a response to a client that has shut down its sending side would no longer be
+    // translated. kube-proxy sets the same value. The file exists once the first rules have loaded conntrack.
+    private static void KeepHalfClosedConnections()
+    {
+        const string Path = "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait";
+        try
+        {
+            if (File.ReadAllText(Path).Trim() == "60") File.WriteAllText(Path, "3600");
+        }
+        catch (Exception readOnly) when (readOnly is IOException or UnauthorizedAccessException)
+        {
+            // An agent in a container can have a read-only /proc/sys. Services work without the setting.
+        }
     }
 
     private void WriteTableWithFallback(IPNetwork range, List<DnatRule> forwards)

@@ -114,6 +114,8 @@ public sealed class LiveChangeTests : IAsyncDisposable
             + "ports: [{port: 81, targetPort: 80, nodePort: 30081}]}");
         var (near, far) = (_pool.AddressOf(1), _pool.AddressOf(2));
         await UntilRespondsAsync($"{far}:30081", "one");
+        Assert.Equal("3600\n",
+            await _pool.OnAsync("machine-2", "cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait"));
         await ClosesAsync($"{service.Text("spec", "clusterIP")}:81", "spec: {internalTrafficPolicy: Local}");
         await ClosesAsync($"{far}:30081", "spec: {externalTrafficPolicy: Local}");
         await ClosesAsync($"{near}:30081", "metadata: {labels: {service.kubernetes.io/service-proxy-name: other}}");
