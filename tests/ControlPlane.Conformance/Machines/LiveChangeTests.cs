@@ -133,7 +133,18 @@ public sealed class LiveChangeTests : IAsyncDisposable
             Web, "spec: {type: LoadBalancer, externalIPs: null, ports: [{port: 82, targetPort: 80}]}");
         await ClosesAsync($"{near}:82", $"spec: {{loadBalancerSourceRanges: [{near}/32]}}");
         await _cluster.PatchAsync(Web, "spec: {loadBalancerSourceRanges: null}");
+        await ClosesAsync($"{near}:82",
+            "spec: {allocateLoadBalancerNodePorts: false, ports: [{port: 82, targetPort: 80, protocol: UDP}]}");
+        service = await _cluster.PatchAsync(Web, "spec: {ports: [{port: 82, targetPort: 80}]}");
+        Assert.Null(service.Items("spec", "ports").Single().Number("nodePort"));
+        service = await _cluster.PatchAsync(
+            Web, "spec: {allocateLoadBalancerNodePorts: true, externalTrafficPolicy: Local}");
+        await UntilRespondsAsync($"{near}:{service.Items("spec", "ports").Single().Number("nodePort")}", "one");
+
+        await UntilRespondsAsync(HealthOf(near), "200");
+        await UntilRespondsAsync(HealthOf(far), "503");
         await ClosesAsync($"{near}:82", "spec: {type: ClusterIP}");
+        await UntilRespondsAsync(HealthOf(near), "000closed");
 
         foreach (var (name, page) in ((string, string)[])[("a", "one\n"), ("b", "two\n")])
         {
@@ -142,6 +153,9 @@ public sealed class LiveChangeTests : IAsyncDisposable
                 Web, $"spec: {{type: ExternalName, externalName: {name}.live.svc.cluster.local}}");
             await UntilPrintsAsync("a", "curl -s -m 2 web.live.svc.cluster.local.", page);
         }
+
+        string HealthOf(string node) =>
+            $"-o /dev/null -w '%{{http_code}}' {node}:{service.Number("spec", "healthCheckNodePort")}";
 
         async Task ClosesAsync(string target, string patch)
         {
