@@ -78,6 +78,10 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
             foreach (var (index, container) in spec.Items(list).Index())
             {
                 CheckSharedFields(container, $"{path}.{list}[{index}]");
+                foreach (var field in (ReadOnlySpan<string>)["stdin", "tty"])
+                {
+                    if (container.Flag(field) == true) Require($"{path}.{list}[{index}].{field}", images);
+                }
             }
         }
 

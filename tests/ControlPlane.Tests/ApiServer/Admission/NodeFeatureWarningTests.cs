@@ -10,7 +10,8 @@ public sealed class NodeFeatureWarningTests
 {
     private const string Images = "controlplane.dev/runtime: images", Process = "controlplane.dev/runtime: process";
     private const string Rootless = ", controlplane.dev/rootless: 'true'";
-    private const string Restrictions = "seccompProfile allowPrivilegeEscalation capabilities readOnlyRootFilesystem";
+    private const string Restrictions =
+        "stdin tty seccompProfile allowPrivilegeEscalation capabilities readOnlyRootFilesystem";
 
     [Theory]
     [InlineData(new string[0], "", "")]
@@ -43,6 +44,8 @@ public sealed class NodeFeatureWarningTests
                   containers:
                   - name: web
                     image: web
+                    stdin: true
+                    tty: true
                     resources: {limits: {memory: 1Gi} }
                     securityContext:
                       allowPrivilegeEscalation: false
