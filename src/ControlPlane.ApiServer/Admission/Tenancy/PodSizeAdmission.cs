@@ -56,12 +56,21 @@ internal sealed class PodSizeAdmission : AdmissionPlugin
                 .DefaultIfEmpty().MaxBy(one => one.Count);
     }
 
-    private static int ValueCountOf(JsonNode? value) => 1 + value switch
+    // Runs for every new pod, so it uses indexes: the enumerators would allocate.
+    private static int ValueCountOf(JsonNode? value)
     {
-        JsonObject members => members.Sum(member => ValueCountOf(member.Value)),
-        JsonArray items => items.Sum(ValueCountOf),
-        _ => 0,
-    };
+        var count = 1;
+        if (value is JsonObject members)
+        {
+            for (var i = 0; i < members.Count; i++) count += ValueCountOf(members.GetAt(i).Value);
+        }
+        else if (value is JsonArray items)
+        {
+            for (var i = 0; i < items.Count; i++) count += ValueCountOf(items[i]);
+        }
+
+        return count;
+    }
 
     private static int TermCountOf(JsonObject? affinity) =>
         affinity.Count("requiredDuringSchedulingIgnoredDuringExecution")
