@@ -1,4 +1,3 @@
-using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Leases;
@@ -20,15 +19,9 @@ using ControlPlane.Controllers.ServiceAccounts;
 
 namespace ControlPlane.Controllers;
 
-/// <summary>
-/// The built-in controllers: every <see cref="IReconciler{T}"/> in this project, plus those listed in
-/// <see cref="For"/>.
-/// </summary>
+/// <summary>Creates the built-in controllers of one leadership term.</summary>
 internal static class BuiltInControllers
 {
-    // ReconcilerSet cannot instantiate a reconciler whose constructor takes arguments, so those are listed below.
-    private static readonly ReconcilerSet Reconcilers = ReconcilerSet.Of(typeof(BuiltInControllers).Assembly);
-
     public static IEnumerable<IController> For(ControllerContext context, ControllerOptions options)
     {
         var kinds = KindTable.Served.All;
@@ -37,7 +30,7 @@ internal static class BuiltInControllers
         var absences = new NodeAbsences();
         return
         [
-            .. Reconcilers.With(options.Workers).Select(make => make(context)),
+            .. BuiltInReconcilers.For(context, options.Workers),
             .. ForServiceAccounts(context, options),
             .. options.SignCertificate is { } sign
                 ? [new SigningController(context, sign)] : Array.Empty<IController>(),

@@ -1,5 +1,6 @@
 using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.ServiceAccounts;
 
 namespace ControlPlane.Controllers;
@@ -41,8 +42,6 @@ public sealed record ControllerOptions
     /// <summary>The source of retry jitter. Must be thread-safe.</summary>
     public Random Random { get; init; } = Random.Shared;
 
-    /// <summary>
-    /// The number of concurrent reconciles per kind. Workers mostly wait for Raft commits and are not CPU-bound.
-    /// </summary>
-    public int Workers { get; init; } = 8;
+    /// <summary>The number of concurrent reconciles per kind.</summary>
+    public int Workers { get; init; } = ControllerManager.DefaultWorkers;
 }

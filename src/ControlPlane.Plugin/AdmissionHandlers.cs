@@ -5,7 +5,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers;
+using ControlPlane.Controllers.Runtime.Plugins;
 
 namespace ControlPlane.Plugin;
 

@@ -2,7 +2,7 @@ using System.Reflection;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Records;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers;
+using ControlPlane.Controllers.Runtime.Plugins;
 
 namespace ControlPlane.Plugin;
 

@@ -5,8 +5,8 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Records;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
-using ControlPlane.Controllers;
-using ControlPlane.Controllers.Plugins;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Runtime.Plugins;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;
@@ -50,16 +50,16 @@ internal sealed partial class PluginRunner(Assembly assembly, IResourceClient cl
         try
         {
             var inlineStatus = await WhenServerRespondsAsync(reconcilers, report, cancellationToken);
-            var workers = new ControllerOptions().Workers;
+            var workers = ControllerManager.DefaultWorkers;
             // A hung reconcile keeps its thread, which must not delay the other workers or the timeout.
             ThreadPool.GetMinThreads(out var threads, out var ioThreads);
             ThreadPool.SetMinThreads(Math.Max(threads, workers * (reconcilers.Kinds.Length + 1)), ioThreads);
             var controllers = reconcilers.With(workers, new(_name, faults) { InlineStatusKinds = inlineStatus });
-            await new ControllerRuntime(client, logger: report, others: controllers)
+            await new ControllerManager(client, context =>
             {
-                HasBuiltIns = false,
-                OnTermStarted = context => report.Informers = context.Informers,
-            }.RunAsync(cancellationToken);
+                report.Informers = context.Informers;
+                return controllers.Select(make => make(context));
+            }, logger: report).RunAsync(cancellationToken);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {

@@ -1,8 +1,8 @@
 using System.Text.Json;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Plugins;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Runtime.Plugins;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;

@@ -19,6 +19,16 @@ public sealed partial class PictureTests
     }
 
     [Fact]
+    public void A_plug_in_references_neither_the_built_in_controllers_nor_the_scheduler()
+    {
+        static IEnumerable<string> Closure(string name) =>
+            References($"src/ControlPlane.{name}/ControlPlane.{name}.csproj")
+                .SelectMany(arrow => Closure(arrow.Split(' ')[^1])).Append(name);
+
+        Assert.Empty(Closure("Plugin").Intersect(["Controllers", "Scheduler"]));
+    }
+
+    [Fact]
     public void Every_project_has_a_description()
     {
         var silent = Repository.Files("src", ".csproj")
@@ -49,6 +59,6 @@ public sealed partial class PictureTests
         return name == "ControlPlane" ? name : name["ControlPlane.".Length..];
     }
 
-    [GeneratedRegex(@"^\s+(?<from>\w+) --> (?<to>\w+)\s*$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^\s+(?<from>[\w.]+) --> (?<to>[\w.]+)\s*$", RegexOptions.Multiline)]
     private static partial Regex Arrow();
 }

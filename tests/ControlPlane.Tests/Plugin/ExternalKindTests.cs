@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Records;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Controllers.Plugins;
+using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Plugin;
 
 namespace ControlPlane.Tests.Plugin;

@@ -5,7 +5,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Controllers.Plugins;
+using ControlPlane.Controllers.Runtime.Plugins;
 using static ControlPlane.Tests.Controllers.Plugins.PluginRig;
 
 namespace ControlPlane.Tests.Controllers.Plugins;

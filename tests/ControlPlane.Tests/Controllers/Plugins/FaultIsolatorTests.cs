@@ -1,6 +1,6 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Controllers.Plugins;
+using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;

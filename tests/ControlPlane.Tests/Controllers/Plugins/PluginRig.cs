@@ -6,8 +6,8 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers;
-using ControlPlane.Controllers.Plugins;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Harness;
 using ControlPlane.Plugin;
 using ControlPlane.Tests.InMemory;
@@ -37,12 +37,9 @@ internal sealed class PluginRig : IAsyncDisposable
         _process.Dispose();
         _process = new();
         var plugin = new PluginContext("test", faults ?? new(null, "", null, TimeProvider.System, NullLogger.Instance));
-        _running = new ControllerRuntime(
-            Api, logger: Report,
-            others: context => new PluginController<ConfigMap, TReconciler>(context, plugin, "c", reconciler, 2))
-        {
-            HasBuiltIns = false,
-        }.RunAsync(_process.Token);
+        _running = new ControllerManager(
+            Api, context => [new PluginController<ConfigMap, TReconciler>(context, plugin, "c", reconciler, 2)],
+            logger: Report).RunAsync(_process.Token);
     }
 
     public async Task StopAsync()

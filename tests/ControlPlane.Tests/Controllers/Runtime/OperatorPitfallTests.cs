@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Tests.InMemory;
 
@@ -19,11 +18,8 @@ public sealed class OperatorPitfallTests : IAsyncLifetime
     public ValueTask InitializeAsync()
     {
         Reported.Clear();
-        _running = new ControllerRuntime(
-            _api, others: context => new ReconcilerController<Pod, Reported>(context, new(), 8))
-        {
-            HasBuiltIns = false,
-        }.RunAsync(_leadership.Token);
+        _running = new ControllerManager(
+            _api, context => [new ReconcilerController<Pod, Reported>(context, new(), 8)]).RunAsync(_leadership.Token);
         return ValueTask.CompletedTask;
     }
 

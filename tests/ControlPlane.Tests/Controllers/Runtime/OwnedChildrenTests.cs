@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers;
-using ControlPlane.Controllers.Plugins;
+using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -2,7 +2,6 @@ using System.Threading.Channels;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
@@ -19,11 +18,8 @@ public sealed class ReconcilerControllerTests
         using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         var (api, observations) = (new TestApi(), Channel.CreateUnbounded<Observation>());
         var job = api.Create(Job.Resource, Given.Parse("{'metadata':{'name':'j'},'spec':{" + Template + "}}"));
-        var runtime = new ControllerRuntime(api, null, null, null,
-            context => new ReconcilerController<Job, Watcher>(context, new(observations.Writer), workers: 1))
-        {
-            HasBuiltIns = false,
-        };
+        var runtime = new ControllerManager(
+            api, context => [new ReconcilerController<Job, Watcher>(context, new(observations.Writer), workers: 1)]);
         var running = runtime.RunAsync(timeout.Token);
         Assert.Equal(new(null, 0), await observations.Reader.ReadAsync(timeout.Token));
 

@@ -4,7 +4,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Harness;
@@ -29,10 +28,8 @@ internal sealed class OfferCluster : IAsyncDisposable
     public void Start(params Func<ControllerContext, IController>[] others)
     {
         var log = new LineLogger(_ => { }, error => _failure ??= error);
-        var runtime = new ControllerRuntime(Api, null, _clock, log, [context => new SchedulingLoop(context), .. others])
-        {
-            HasBuiltIns = false,
-        };
+        var runtime = new ControllerManager(
+            Api, context => [new SchedulingLoop(context), .. others.Select(make => make(context))], _clock, log);
         _running = runtime.RunAsync((_stop = new()).Token);
     }
 

@@ -1,10 +1,9 @@
 using System.Diagnostics;
 using System.Text.Json;
 using ControlPlane.Api.Control;
-using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>
 /// Finds the object that hung or crashed a plug-in, and sets it aside with backoff (ADR 94). If several objects were in

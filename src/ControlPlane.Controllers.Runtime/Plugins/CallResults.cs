@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>The latest result of each of one object's calls. Immutable.</summary>
 /// <param name="uid">The object's UID.</param>

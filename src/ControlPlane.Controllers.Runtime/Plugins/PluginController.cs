@@ -4,9 +4,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Runtime;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>
 /// Runs a plug-in's reconciler. To the runtime of the built-in ones it adds external calls, the finalizer, server-side

@@ -2,13 +2,11 @@ using System.Collections.Immutable;
 using System.Reflection;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Plugins;
-using ControlPlane.Controllers.Runtime;
 
-namespace ControlPlane.Controllers;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>
-/// The reconcilers of an assembly: every <see cref="IReconciler{T}"/> with a parameterless constructor, sorted by name.
+/// The reconcilers of a plug-in: every <see cref="IReconciler{T}"/> with a parameterless constructor, sorted by name.
 /// Discovered by reflection, so no registration is needed.
 /// </summary>
 public sealed class ReconcilerSet
@@ -35,11 +33,6 @@ public sealed class ReconcilerSet
            select (Entry)Activator.CreateInstance(entry)!,
     ]);
 
-    /// <summary>Returns one factory of a built-in controller per reconciler, to be called once per term.</summary>
-    /// <param name="workers">The number of concurrent reconciles per controller.</param>
-    public ImmutableArray<Func<ControllerContext, IController>> With(int workers) =>
-        [.. _entries.Select(entry => (Func<ControllerContext, IController>)(context => entry.Run(context, workers)))];
-
     /// <summary>Returns one factory of a plug-in's controller per reconciler.</summary>
     /// <param name="workers">The number of concurrent reconciles per controller.</param>
     public ImmutableArray<Func<ControllerContext, IController>> With(int workers, PluginContext plugin) =>
@@ -61,8 +54,6 @@ public sealed class ReconcilerSet
 
         public abstract Interest Interest { get; }
 
-        public abstract IController Run(ControllerContext context, int workers);
-
         public abstract IController Run(ControllerContext context, int workers, PluginContext plugin, string name);
     }
 
@@ -77,9 +68,6 @@ public sealed class ReconcilerSet
         public override ResourceDescriptor Kind => T.Resource;
 
         public override Interest Interest => TReconciler.Interest;
-
-        public override IController Run(ControllerContext context, int workers) =>
-            new ReconcilerController<T, TReconciler>(context, new(), workers);
 
         public override IController Run(ControllerContext context, int workers, PluginContext plugin, string name) =>
             new PluginController<T, TReconciler>(context, plugin, name, new(), workers);

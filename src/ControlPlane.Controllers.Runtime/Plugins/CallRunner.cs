@@ -5,9 +5,8 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Runtime;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>
 /// Makes the external calls of one controller, and stores their results encrypted in an annotation of the object

@@ -1,9 +1,8 @@
 using System.Text.Json;
-using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>One reconcile or call of the plug-in's code.</summary>
 /// <param name="Controller">Distinguishes the controllers of one object.</param>

@@ -5,9 +5,8 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Controllers.Runtime;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>Encrypts call results with AES-256-GCM under the plug-in's key (ADR 93). Thread-safe.</summary>
 internal sealed class ResultCipher

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Api.Resources;
 
-namespace ControlPlane.Controllers.Plugins;
+namespace ControlPlane.Controllers.Runtime.Plugins;
 
 /// <summary>What the controllers of one plug-in share.</summary>
 /// <param name="Name">The plug-in's name, which is part of its finalizers and annotations.</param>
