@@ -20,6 +20,7 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
+using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;

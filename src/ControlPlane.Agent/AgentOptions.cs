@@ -1,12 +1,12 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.WebSockets;
-using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 

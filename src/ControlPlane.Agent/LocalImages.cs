@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Images;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent;
@@ -53,7 +54,7 @@ public sealed class LocalImages(string data, TimeProvider time)
 
     private async Task<IReadOnlyList<ImageSummary>> LoadAsync(
         ImageArchive archive, ImageReference? name, CancellationToken cancellationToken) =>
-        [.. (await archive.LoadAsync(_store, name, cancellationToken)).Select(Summary)];
+        [.. (await ArchiveLoader.LoadAsync(archive, _store, name, cancellationToken)).Select(Summary)];
 
     private static ImageSummary Summary(StoredImage image) =>
         new(image.Name, image.Digest, image.SizeBytes, image.StoredAt);

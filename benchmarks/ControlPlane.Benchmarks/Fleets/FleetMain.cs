@@ -8,7 +8,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 using AgentConnector = binary::ControlPlane.Hosting.AgentConnector;
-using NodeCredentials = binary::ControlPlane.Security.NodeCredentials;
+using NodeCredentials = binary::ControlPlane.Hosting.NodeCredentials;
 
 namespace ControlPlane.Benchmarks.Fleets;
 

@@ -5,6 +5,8 @@ using System.Text.Json;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Images;
+using ControlPlane.Images.Layers;
 
 namespace ControlPlane.Agent.Images;
 

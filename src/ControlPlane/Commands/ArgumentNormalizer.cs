@@ -49,4 +49,18 @@ internal static class ArgumentNormalizer
         return $"controlplane has no command \"{arguments[0]}\". Use kubectl, which works with this cluster: kubectl "
             + $"{string.Join(' ', arguments)}";
     }
+
+    /// <summary>
+    /// Parses a command line. <c>@NAME</c> is a response file only if that exists, so <c>@daily</c> can be a value.
+    /// </summary>
+    public static ParseResult Parse(Command command, IReadOnlyList<string> arguments)
+    {
+        var configuration = new ParserConfiguration();
+        if (!arguments.Any(argument => argument is ['@', .. var file] && File.Exists(file)))
+        {
+            configuration.ResponseFileTokenReplacer = null;
+        }
+
+        return command.Parse(arguments, configuration);
+    }
 }

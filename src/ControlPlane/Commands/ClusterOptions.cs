@@ -3,6 +3,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands;
 
@@ -42,7 +43,7 @@ internal sealed class ClusterOptions
     {
         var file = KubeConfig.Load(parsed.GetValue(_kubeconfig));
         var config = file.Resolve(parsed.GetValue(_context));
-        return new(config with { UserAgent = $"controlplane/{VersionCommand.Version}" },
+        return new(config with { UserAgent = $"controlplane/{BuildInfo.Version}" },
             parsed.GetValue(_namespace), terminal, file.ContextOf);
     }
 }
@@ -99,7 +100,7 @@ internal sealed class Cluster : IDisposable
     public async Task<ResourceDescriptor> ResourceAsync(string typed, CancellationToken cancellationToken) =>
         await Discovery.FindByUserInputAsync(typed, cancellationToken)
         ?? throw new CommandException("the server doesn't have a resource "
-            + $"type \"{typed}\"{UsageErrors.DidYouMean(typed, Discovery.NamesForSuggestions())}");
+            + $"type \"{typed}\"{Hints.DidYouMean(typed, Discovery.NamesForSuggestions())}");
 
     public void Dispose() => Connection.Dispose();
 }

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands;
 
@@ -19,7 +19,7 @@ internal static class UsageErrors
             var isOption = unmatched.StartsWith('-');
             var known = isOption ? OptionsOf(parsed.CommandResult) : command.Subcommands.Select(one => one.Name);
             var what = isOption ? "option" : command.Subcommands.Count > 0 ? "command" : "argument";
-            terminal.Error.WriteLine($"error: unknown {what} \"{unmatched}\"{DidYouMean(unmatched, known)}");
+            terminal.Error.WriteLine($"error: unknown {what} \"{unmatched}\"{Hints.DidYouMean(unmatched, known)}");
         }
         else
         {
@@ -46,10 +46,6 @@ internal static class UsageErrors
         return null;
     }
 
-    /// <summary>Returns <c>; did you mean "x"?</c>, or an empty string if no candidate is close.</summary>
-    public static string DidYouMean(string typed, IEnumerable<string> candidates) =>
-        Nearest.To(typed, candidates) is { } best ? $"; did you mean \"{best}\"?" : "";
-
     private static string MessageOf(ParseError error, Command command)
     {
         // The library's messages do not list the valid values, so reword the common ones.
@@ -65,7 +61,7 @@ internal static class UsageErrors
         {
             var words = error.Message.Split('\'').Where((_, i) => i % 2 == 1).ToList();
             return $"{option.Option.Name}: \"{words[0]}\" is not one of "
-                + $"{string.Join(", ", words.Skip(1))}{DidYouMean(words[0], words.Skip(1))}";
+                + $"{string.Join(", ", words.Skip(1))}{Hints.DidYouMean(words[0], words.Skip(1))}";
         }
 
         if (error.SymbolResult is OptionResult { Option: var given }

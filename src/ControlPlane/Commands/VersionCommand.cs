@@ -1,19 +1,15 @@
 using System.CommandLine;
-using System.Reflection;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands;
 
 /// <summary><c>controlplane version</c>.</summary>
 internal static class VersionCommand
 {
-    /// <summary>The version of this binary, without build metadata.</summary>
-    public static string Version { get; } = typeof(VersionCommand).Assembly
-        .GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "0";
-
     public static Command Create(Terminal terminal)
     {
         var output = new Option<string?>("--output", "-o")
@@ -37,13 +33,16 @@ internal static class VersionCommand
                 ? null : await ServerVersionAsync(options, parsed, terminal, cancellationToken);
             if (parsed.GetValue(output) == "json")
             {
-                var document = new JsonObject { ["clientVersion"] = new JsonObject { ["gitVersion"] = $"v{Version}" } };
+                var document = new JsonObject
+                {
+                    ["clientVersion"] = new JsonObject { ["gitVersion"] = $"v{BuildInfo.Version}" },
+                };
                 if (server is not null) document["serverVersion"] = server;
                 terminal.Out.WriteLine(document.ToJsonString(new() { WriteIndented = true }));
             }
             else
             {
-                terminal.Out.WriteLine($"controlplane {Version}");
+                terminal.Out.WriteLine($"controlplane {BuildInfo.Version}");
                 if (server is not null) terminal.Out.WriteLine($"server {server["gitVersion"]}");
             }
 

@@ -10,6 +10,8 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -8,6 +8,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

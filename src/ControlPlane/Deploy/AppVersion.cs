@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

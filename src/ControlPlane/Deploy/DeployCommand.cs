@@ -1,9 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Agent.Images;
-using ControlPlane.Agent.Images.Publishing;
-using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
@@ -14,6 +11,10 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Commands;
+using ControlPlane.Images;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Images.Registries;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

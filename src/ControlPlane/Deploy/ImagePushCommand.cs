@@ -1,11 +1,12 @@
 using System.CommandLine;
-using ControlPlane.Agent.Images;
-using ControlPlane.Agent.Images.Publishing;
-using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Images;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Images.Registries;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -1,4 +1,5 @@
 using ControlPlane.Client.Yaml;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -10,6 +10,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -7,7 +7,7 @@ namespace ControlPlane.Doctor;
 internal static class ClusterChecks
 {
     public static readonly DoctorCheck[] All =
-        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, Images, Backup];
+        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, DoctorCheck.Images, Backup];
 
     private const double SkewSecondsMax = 2, SecondsPerDay = 86_400;
 
@@ -75,7 +75,7 @@ internal static class ClusterChecks
     {
         if (cluster.Members.Number("lostBlobs") is { } lost)
         {
-            yield return new(Images, true,
+            yield return new(DoctorCheck.Images, true,
                 $"no reachable server has {lost} blobs of {cluster.Members.TextOrNull("lostImages") ?? "images"}",
                 "start all servers, or push or delete these images");
         }
@@ -83,7 +83,7 @@ internal static class ClusterChecks
         foreach (var member in cluster.Members.Items("members").Where(member => member.Number("missingBlobs") > 0))
         {
             var problem = member.TextOrNull("blobProblem");
-            yield return new(Images, problem is not null,
+            yield return new(DoctorCheck.Images, problem is not null,
                 $"server {member.Text("name")} lacks {member.Number("missingBlobs")} image blobs",
                 problem ?? "wait until it has copied them; if it does not, read its log");
         }

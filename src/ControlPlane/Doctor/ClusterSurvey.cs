@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
-using ControlPlane.Commands;
+using ControlPlane.Commands.Membership;
 
 namespace ControlPlane.Doctor;
 

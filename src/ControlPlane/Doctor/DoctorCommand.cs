@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Doctor;
 

@@ -4,7 +4,6 @@ using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
-using ControlPlane.Security;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;

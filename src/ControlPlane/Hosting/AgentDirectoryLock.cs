@@ -1,3 +1,5 @@
+using ControlPlane.Server.Messages;
+
 namespace ControlPlane.Hosting;
 
 /// <summary>

@@ -1,3 +1,5 @@
+using ControlPlane.Server.Configuration;
+
 namespace ControlPlane.Hosting;
 
 /// <summary>The settings of <c>controlplane agent</c>.</summary>

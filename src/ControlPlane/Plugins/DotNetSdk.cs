@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Plugin;
 using ControlPlane.PluginHosting;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

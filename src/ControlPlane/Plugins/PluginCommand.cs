@@ -5,6 +5,9 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Hosting;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

@@ -1,8 +1,8 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

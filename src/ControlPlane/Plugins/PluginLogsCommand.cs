@@ -6,6 +6,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

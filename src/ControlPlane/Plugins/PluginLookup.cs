@@ -1,6 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

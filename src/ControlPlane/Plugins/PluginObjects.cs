@@ -6,6 +6,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
+using ControlPlane.Server.Applying;
 
 namespace ControlPlane.Plugins;
 

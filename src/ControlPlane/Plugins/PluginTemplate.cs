@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
 

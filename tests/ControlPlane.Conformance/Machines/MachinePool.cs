@@ -2,7 +2,7 @@ using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Harness;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Conformance.Machines;

@@ -6,8 +6,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Writes;
-using ControlPlane.Hosting;
 using ControlPlane.Replica;
+using ControlPlane.Server.Hosting;
 
 namespace ControlPlane.Tests.ApiServer;
 

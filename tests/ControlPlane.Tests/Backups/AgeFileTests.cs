@@ -1,5 +1,5 @@
-using ControlPlane.Backups;
 using ControlPlane.Harness;
+using ControlPlane.Server.Backups;
 using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Tests.Backups;

@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Backups;
-using ControlPlane.Cli;
 using ControlPlane.Harness;
+using ControlPlane.Server.Backups;
+using ControlPlane.Server.Messages;
 using ControlPlane.Tests.Agent.Images;
 using ControlPlane.Tests.ApiServer;
 using Microsoft.Extensions.Logging.Abstractions;

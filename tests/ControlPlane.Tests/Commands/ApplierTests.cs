@@ -5,7 +5,7 @@ using ControlPlane.Api.FieldManagement;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Commands;
+using ControlPlane.Server.Applying;
 using ControlPlane.Tests.Client.Http;
 
 namespace ControlPlane.Tests.Commands;

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Hosting;
 using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Commands;
@@ -29,7 +28,7 @@ public sealed class CliReferenceTests
     [Fact]
     public void The_reference_matches_the_command_tree()
     {
-        var page = Render(AllCommands.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null)));
+        var page = Render(CommandTree.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null)));
         if (Environment.GetEnvironmentVariable("UPDATE_GOLDEN") == "1")
         {
             File.WriteAllText(Path.Combine(Repository.Root, Page), page);

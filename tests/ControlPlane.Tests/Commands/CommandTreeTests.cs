@@ -1,5 +1,4 @@
 using ControlPlane.Cli;
-using ControlPlane.Commands;
 
 namespace ControlPlane.Tests.Commands;
 

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Commands;
+using ControlPlane.Commands.Objects;
 
 namespace ControlPlane.Tests.Commands;
 

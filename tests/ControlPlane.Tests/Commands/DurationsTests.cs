@@ -1,4 +1,4 @@
-using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Commands;
 

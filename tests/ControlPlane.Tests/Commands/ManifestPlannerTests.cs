@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Commands;
+using ControlPlane.Server.Applying;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Commands;

@@ -1,6 +1,7 @@
 using System.Text;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Commands;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Commands;
 

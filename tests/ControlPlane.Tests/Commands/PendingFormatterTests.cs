@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Commands;
+using ControlPlane.Commands.Scheduling;
 using ControlPlane.Tests.Controllers.Scheduling;
 
 namespace ControlPlane.Tests.Commands;

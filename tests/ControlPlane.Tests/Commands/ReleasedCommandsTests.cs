@@ -1,6 +1,5 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Hosting;
 using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Commands;
@@ -11,7 +10,7 @@ public sealed class ReleasedCommandsTests
     [Fact]
     public void Every_released_command_and_flag_is_still_there()
     {
-        var root = AllCommands.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null));
+        var root = CommandTree.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null));
         var released = Repository.Read("tests/ControlPlane.Tests/Commands/released-commands.txt")
             .Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.Contains("controlplane agent --token", released);

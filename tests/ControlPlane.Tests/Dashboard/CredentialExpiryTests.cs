@@ -3,7 +3,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.ApiServer.Authorization;
 using Microsoft.Extensions.Time.Testing;

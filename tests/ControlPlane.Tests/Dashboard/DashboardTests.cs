@@ -16,7 +16,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Cluster;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using ControlPlane.Tests.Agent;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;

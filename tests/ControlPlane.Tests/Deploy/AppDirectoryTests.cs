@@ -2,8 +2,9 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using System.Net.Sockets;
 using System.Text;
-using ControlPlane.Agent.Images.Publishing;
 using ControlPlane.Deploy;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Deploy;
 

@@ -1,13 +1,13 @@
 using System.Net;
 using System.Text;
 using System.Text.RegularExpressions;
-using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Spdy;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Images.Layers;
 using ControlPlane.Tests.ApiServer.Spdy;
 using ControlPlane.Tests.Architecture;
 

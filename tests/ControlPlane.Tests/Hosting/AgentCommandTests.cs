@@ -1,7 +1,5 @@
 using ControlPlane.Cli;
-using ControlPlane.Commands;
 using ControlPlane.Harness;
-using ControlPlane.Hosting;
 
 namespace ControlPlane.Tests.Hosting;
 
@@ -20,7 +18,7 @@ public sealed class AgentCommandTests
         using var scratch = new Scratch();
         var output = new StringWriter();
         var terminal = new Terminal(output, output, TextReader.Null);
-        var root = CommandTree.Create(terminal, AgentCommand.Create());
+        var root = CommandTree.Create(terminal);
         Assert.Equal(2, await CommandTree.RunAsync(root, ["agent", "--data", scratch["data"], flag, value], terminal));
         Assert.Contains($"{flag} {value}: ", output.ToString(), StringComparison.Ordinal);
     }

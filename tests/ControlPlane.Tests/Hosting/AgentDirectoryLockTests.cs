@@ -1,4 +1,5 @@
 using ControlPlane.Hosting;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Hosting;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Hosting;
+using ControlPlane.Server.Hosting;
 
 namespace ControlPlane.Tests.Hosting;
 

@@ -1,7 +1,6 @@
 using ControlPlane.Cli;
-using ControlPlane.Commands;
+using ControlPlane.Commands.Installation;
 using ControlPlane.Harness;
-using ControlPlane.Hosting;
 
 namespace ControlPlane.Tests.Hosting;
 
@@ -27,8 +26,7 @@ public sealed class InstallCommandTests
     {
         var output = new StringWriter { NewLine = "\n" };
         var terminal = new Terminal(output, output, TextReader.Null);
-        var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());
-        var root = CommandTree.Create(terminal, server, agent, InstallCommand.Create(terminal, server, agent));
+        var root = CommandTree.Create(terminal);
         Assert.Equal(code, await CommandTree.RunAsync(root, line.Split(' '), terminal));
         Assert.Contains(expected, output.ToString(), StringComparison.Ordinal);
     }

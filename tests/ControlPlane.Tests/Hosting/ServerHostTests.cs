@@ -1,8 +1,9 @@
 using System.Net;
 using ControlPlane.Client.Logging;
 using ControlPlane.Harness;
-using ControlPlane.Hosting;
-using ControlPlane.Security;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Hosting;
+using ControlPlane.Server.Security;
 
 namespace ControlPlane.Tests.Hosting;
 

@@ -1,5 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Hosting;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Hosting;
 

@@ -1,7 +1,7 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Cli;
 using ControlPlane.Harness;
 using ControlPlane.Plugins;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Plugins;
 

@@ -7,11 +7,11 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.Replica.Hosting;
 using Microsoft.Extensions.Time.Testing;
-using PkiDirectory = ControlPlane.Security.PkiDirectory;
+using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;
 
 namespace ControlPlane.Tests.Security;
 

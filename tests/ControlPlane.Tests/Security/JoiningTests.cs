@@ -15,11 +15,12 @@ using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Hosting;
 using ControlPlane.Replica;
-using ControlPlane.Security;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using PkiDirectory = ControlPlane.Security.PkiDirectory;
+using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;
 
 namespace ControlPlane.Tests.Security;
 

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using ControlPlane.Harness;
 using ControlPlane.Replica.Peers;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Security;

@@ -4,7 +4,8 @@ using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Security;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
 using ControlPlane.Tests.Replica.Hosting;
 using Microsoft.Extensions.Time.Testing;
 

@@ -4,18 +4,18 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using ControlPlane.Agent.Images;
-using ControlPlane.Agent.Images.Registries;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Etcd.Client;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Harness;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using ControlPlane.Replica;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.Replica.Hosting;
-using PkiDirectory = ControlPlane.Security.PkiDirectory;
+using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;
 
 namespace ControlPlane.Tests.Security;
 

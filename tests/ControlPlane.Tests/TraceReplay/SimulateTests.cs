@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Cli;
-using ControlPlane.Commands;
 
 namespace ControlPlane.Tests.TraceReplay;
 

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using ControlPlane.Images.Layers;
 
 namespace ControlPlane.Agent.Images.Layers;
 

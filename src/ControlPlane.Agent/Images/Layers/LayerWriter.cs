@@ -1,4 +1,5 @@
 using ControlPlane.Agent.Linux;
+using ControlPlane.Images.Layers;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Images.Layers;

@@ -3,6 +3,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 
 namespace ControlPlane.Agent.Images.Registries;
 

@@ -1,3 +1,6 @@
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
+
 namespace ControlPlane.Agent.Images.Registries;
 
 /// <summary>Stores and pulls images. Implemented by the agent's own store and by containerd.</summary>

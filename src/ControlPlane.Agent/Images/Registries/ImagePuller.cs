@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 
 namespace ControlPlane.Agent.Images.Registries;
 

@@ -4,6 +4,8 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 
 namespace ControlPlane.Agent.Images.Registries;
 

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Net.Sockets;
-using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using Grpc.Core;
 using Grpc.Net.Client;
 

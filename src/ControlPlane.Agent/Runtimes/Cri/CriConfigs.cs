@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
@@ -8,6 +7,7 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Images;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 

@@ -1,10 +1,10 @@
-using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Images;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

@@ -8,6 +8,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Images;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

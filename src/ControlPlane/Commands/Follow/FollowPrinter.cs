@@ -1,4 +1,5 @@
 using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Follow;
 

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
+using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Follow;
 

@@ -1,5 +1,6 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Images;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Tests.Agent.Images.TestImage;

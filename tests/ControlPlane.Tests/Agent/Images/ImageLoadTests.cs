@@ -3,11 +3,9 @@ using System.Formats.Tar;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
-using ControlPlane.Agent.Images;
 using ControlPlane.Cli;
-using ControlPlane.Commands;
 using ControlPlane.Harness;
-using ControlPlane.Hosting;
+using ControlPlane.Images;
 using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
@@ -86,7 +84,7 @@ public sealed class ImageLoadTests : IDisposable
         var output = new StringWriter();
         var terminal = new Terminal(output, output, TextReader.Null);
         Task<int> LoadAsync(string data) => CommandTree.RunAsync(
-            CommandTree.Create(terminal, ImageCommand.Create(terminal)),
+            CommandTree.Create(terminal),
             ["image", "load", _scratch["web.tar"], "--name", "web:1", "--data", _scratch[data]], terminal);
 
         Assert.Equal(0, await LoadAsync("dev"));

@@ -5,6 +5,8 @@ using ControlPlane.Agent;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;

@@ -1,4 +1,4 @@
-using ControlPlane.Agent.Images;
+using ControlPlane.Images;
 
 namespace ControlPlane.Tests.Agent.Images;
 

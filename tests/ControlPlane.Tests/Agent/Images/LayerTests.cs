@@ -3,6 +3,7 @@ using System.Formats.Tar;
 using System.Text;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Images.Layers;
 using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;

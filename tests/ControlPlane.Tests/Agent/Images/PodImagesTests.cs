@@ -3,6 +3,8 @@ using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Images;

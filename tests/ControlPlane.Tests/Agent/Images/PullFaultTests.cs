@@ -1,5 +1,6 @@
-using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using Microsoft.AspNetCore.Http;
 using static ControlPlane.Tests.Agent.Images.TestImage;
 

@@ -8,6 +8,8 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Images;

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Agent.Images;
-using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
 using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;

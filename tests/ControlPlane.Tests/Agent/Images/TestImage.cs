@@ -3,7 +3,7 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Agent.Images;
+using ControlPlane.Images;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -6,7 +6,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Agent.Streams;

@@ -4,7 +4,7 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Security;
+using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Tests.ApiServer.Hosting;

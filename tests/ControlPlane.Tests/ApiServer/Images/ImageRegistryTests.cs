@@ -1,8 +1,8 @@
 using System.Net.Sockets;
 using System.Text;
-using ControlPlane.Agent.Images;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.Images;
 using ControlPlane.Replica;
 using ControlPlane.Tests.Agent.Images;
 using ControlPlane.Tests.ApiServer.Authorization;

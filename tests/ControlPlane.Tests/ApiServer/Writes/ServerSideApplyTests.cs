@@ -11,6 +11,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Commands;
+using ControlPlane.Server.Applying;
 using ControlPlane.Tests.ApiServer.Authorization;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;

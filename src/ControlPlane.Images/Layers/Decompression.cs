@@ -1,0 +1,61 @@
+using System.IO.Compression;
+using ZstdSharp.Unsafe;
+
+namespace ControlPlane.Images.Layers;
+
+/// <summary>Detects gzip and zstd by their magic bytes, since media types and file names are often wrong.</summary>
+internal static class Decompression
+{
+    // containerd's limit, 512 MiB. The library's default rejects what `zstd --long=28` writes.
+    private const int ZstdWindowLogMax = 29;
+
+    /// <summary>Returns the next bytes of a seekable stream without advancing it, padded with zeros.</summary>
+    public static byte[] Peek(Stream stream)
+    {
+        var head = new byte[6];
+        var count = stream.ReadAtLeast(head, head.Length, throwOnEndOfStream: false);
+        stream.Position -= count;
+        return head;
+    }
+
+    /// <summary>Returns the media type suffix of a seekable stream's compression, or "" for none.</summary>
+    public static string SuffixOf(Stream stream) => Peek(stream) switch
+    {
+        [0x1f, 0x8b, ..] => "+gzip",
+
+        // The second form is a skippable frame, which may come first.
+        [0x28, 0xb5, 0x2f, 0xfd, ..] or [>= 0x50 and <= 0x5f, 0x2a, 0x4d, 0x18, ..] => "+zstd",
+        _ => "",
+    };
+
+    /// <param name="packed">A seekable stream, which the result takes ownership of.</param>
+    /// <returns><paramref name="packed"/> itself if it is not compressed.</returns>
+    public static Stream Open(Stream packed)
+    {
+        switch (SuffixOf(packed))
+        {
+            case "+gzip":
+                return new GZipStream(packed, CompressionMode.Decompress);
+            case "+zstd":
+                var zstd = new ZstdSharp.DecompressionStream(packed, leaveOpen: false);
+                zstd.SetParameter(ZSTD_dParameter.ZSTD_d_windowLogMax, ZstdWindowLogMax);
+                return zstd;
+            default:
+                return packed;
+        }
+    }
+
+    /// <summary>Reads from a stream that <see cref="Open"/> returned.</summary>
+    /// <exception cref="InvalidDataException">The compressed data is corrupt.</exception>
+    public static int Read(Stream plain, Span<byte> buffer)
+    {
+        try
+        {
+            return plain.Read(buffer);
+        }
+        catch (Exception damaged) when (damaged is ZstdSharp.ZstdException or EndOfStreamException)
+        {
+            throw new InvalidDataException($"zstd: {damaged.Message}", damaged);
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using ControlPlane.Images.Layers;
+
+namespace ControlPlane.Images.Publishing;
+
+/// <summary>Local files as a layer under <c>/app</c>. Unchanged files give the same digest.</summary>
+public sealed class DirectoryLayer
+{
+    internal const string Root = "app";
+
+    // Readable by all, because the base image may run as any user.
+    private const UnixFileMode Readable = (UnixFileMode)0b110_100_100, Executable = (UnixFileMode)0b111_101_101;
+
+    /// <param name="paths">Relative to <paramref name="directory"/>, each after its parent.</param>
+    /// <param name="output">An empty file, which must stay open while the layer is in use.</param>
+    internal DirectoryLayer(
+        string directory, IEnumerable<string> paths, FileStream output, CancellationToken cancellationToken)
+    {
+        // The GNU format, because .NET writes its process ID into PAX headers.
+        using (var tar = new TarWriter(new GZipStream(output, CompressionLevel.Optimal, leaveOpen: true)))
+        {
+            tar.WriteEntry(NewEntry(TarEntryType.Directory, ""));
+            foreach (var path in paths)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                if (EntryOf(new(Path.Combine(directory, path)), path) is not { } entry) continue;
+                using (entry.DataStream) tar.WriteEntry(entry);
+                if (entry.EntryType != TarEntryType.Directory) FileCount++;
+            }
+        }
+
+        output.Flush();
+        Stream Open() => new FileRangeStream(output.SafeFileHandle, 0, output.Length);
+        Blob = BlobSource.OfLayer(Open);
+        using var plain = Decompression.Open(Open());
+        DiffId = BlobSource.DigestOf(plain);
+    }
+
+    public int FileCount { get; }
+
+    /// <summary>The compressed size.</summary>
+    public long SizeBytes => Blob.SizeBytes;
+
+    internal BlobSource Blob { get; }
+
+    internal ContentDigest DiffId { get; }
+
+    // Returns null for sockets, pipes and devices.
+    private static GnuTarEntry? EntryOf(FileInfo file, string path)
+    {
+        if (file.Name.StartsWith(".wh.", StringComparison.Ordinal))
+        {
+            throw new IOException($"{path}: names that start with .wh. are reserved in images; rename or ignore it");
+        }
+
+        switch (TypeOf(file))
+        {
+            case null:
+                throw new IOException($"{path} has disappeared, or its name is not UTF-8; rename or ignore it");
+            case TarEntryType.Directory:
+                return NewEntry(TarEntryType.Directory, $"{path}/");
+            case TarEntryType.SymbolicLink:
+                var link = NewEntry(TarEntryType.SymbolicLink, path);
+                link.LinkName = file.LinkTarget!;
+                return link;
+            case TarEntryType.RegularFile:
+                var entry = NewEntry(TarEntryType.RegularFile, path);
+                entry.Mode = file.UnixFileMode.HasFlag(UnixFileMode.UserExecute) ? Executable : Readable;
+
+                // Web servers derive Last-Modified and ETag from it, so a fixed time would leave caches stale.
+                if (file.LastWriteTimeUtc > DateTime.UnixEpoch) entry.ModificationTime = file.LastWriteTimeUtc;
+                entry.DataStream = file.OpenRead();
+                return entry;
+            default:
+                return null;
+        }
+    }
+
+    private static TarEntryType? TypeOf(FileInfo file)
+    {
+        if (file.LinkTarget is not null) return TarEntryType.SymbolicLink;
+        if (!file.Exists) return Directory.Exists(file.FullName) ? TarEntryType.Directory : null;
+        if (file.Length > 0 || OperatingSystem.IsWindows()) return TarEntryType.RegularFile;
+
+        // Pipes and devices look like empty files, and opening one may block. Only TarWriter reveals a file's type
+        // without a P/Invoke that differs by operating system.
+        using var probe = new MemoryStream();
+        try
+        {
+            using var writer = new TarWriter(probe, TarEntryFormat.Pax, leaveOpen: true);
+            writer.WriteEntry(file.FullName, "probe");
+        }
+        catch (IOException error) when (error.HResult == new IOException().HResult)
+        {
+            // A socket, which tar cannot represent. A failed system call has its own HResult.
+            return TarEntryType.Fifo;
+        }
+
+        probe.Position = 0;
+        using var reader = new TarReader(probe);
+        return reader.GetNextEntry()!.EntryType;
+    }
+
+    private static GnuTarEntry NewEntry(TarEntryType type, string path) =>
+        new(type, $"{Root}/{path}") { Mode = Executable, ModificationTime = DateTimeOffset.UnixEpoch };
+}

@@ -1,0 +1,171 @@
+using ControlPlane.Client.Http;
+using ControlPlane.Images.Layers;
+using ControlPlane.Images.Registries;
+
+namespace ControlPlane.Images.Publishing;
+
+/// <summary>
+/// Assembles images and pushes them to the cluster's registry or any other, for the CLI. Members throw
+/// <see cref="IOException"/> with a message for the user. Only <see cref="Progress"/> is thread-safe.
+/// </summary>
+public sealed class ImagePublisher : IDisposable
+{
+    private readonly HttpMessageInvoker _http;
+    private readonly RegistryClient _registries;
+    private readonly DockerKeyring _keyring = new();
+    private readonly PullProgress _downloads = new();
+    private readonly HashSet<ContentDigest> _remoteLayers = [];
+    private readonly List<FileStream> _files = [];
+    private long _uploadedBytes;
+    private long _totalBytes;
+
+    /// <param name="dockerConfig">The file with the logins of other registries. It need not exist.</param>
+    public ImagePublisher(ApiConnection cluster, RegistryAddresses addresses, string dockerConfig)
+    {
+        _http = new(new ClusterRegistryHandler(cluster));
+        _registries = new(_http, addresses, TimeProvider.System) { LoginFile = dockerConfig };
+        if (!File.Exists(dockerConfig)) return;
+        try
+        {
+            _keyring.Add(new Dictionary<string, byte[]> { [".dockerconfigjson"] = File.ReadAllBytes(dockerConfig) });
+        }
+        catch (InvalidDataException malformed)
+        {
+            throw new IOException($"fix or remove {dockerConfig}: {malformed.InnerException?.Message}", malformed);
+        }
+    }
+
+    /// <summary>The bytes of the current push. A layer from another registry counts twice: down and up.</summary>
+    public (long Done, long Total) Progress =>
+        (_downloads.ReceivedBytes + Volatile.Read(ref _uploadedBytes), Volatile.Read(ref _totalBytes));
+
+    /// <summary>Reads the images of a <c>docker save</c> archive or an OCI layout, for this host's platform.</summary>
+    /// <param name="path">An archive, which may be compressed, a directory, or <c>-</c> for standard input.</param>
+    public Task<List<PreparedImage>> ReadArchiveAsync(string path, CancellationToken cancellationToken) =>
+        ExplainAsync($"cannot read {path} as an image archive", async () =>
+        {
+            var archive = Directory.Exists(path) ? new ImageArchive(path) : new(path, Own(await ArchiveInput.OpenAsync(
+                path == "-" ? Console.OpenStandardInput() : File.OpenRead(path), NewFile, cancellationToken)));
+            return (await archive.ListAsync()).Select(image =>
+            {
+                var config = archive.Read(image.Config);
+                foreach (var (layer, expected) in image.Layers.Zip(ImageConfig.Parse(config).Layers))
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    using var plain = Decompression.Open(archive.Open(layer));
+                    if (BlobSource.DigestOf(plain) != expected) throw new InvalidDataException($"{layer} is corrupt");
+                }
+
+                var layers = image.Layers.Select(layer => BlobSource.OfLayer(() => archive.Open(layer)));
+                return new PreparedImage(config, [.. layers]) { Names = image.Names };
+            }).ToList();
+        });
+
+    /// <summary>Reads the manifest and configuration of a registry's image, for this host's platform.</summary>
+    public Task<PreparedImage> ResolveAsync(ImageReference name, CancellationToken cancellationToken) =>
+        ExplainAsync($"cannot read the image {name}", async () =>
+        {
+            var failures = new List<string>();
+            foreach (var repository in _registries.Open(name, LoginFor(name), _downloads))
+            {
+                try
+                {
+                    return await ResolveAsync(repository, name, cancellationToken);
+                }
+                catch (RegistryException failure)
+                {
+                    failures.Add(failure.Message);
+                }
+            }
+
+            throw new RegistryException(string.Join("; ", failures));
+        });
+
+    /// <param name="paths">Relative to <paramref name="directory"/>, each after its parent.</param>
+    public DirectoryLayer Pack(string directory, IEnumerable<string> paths, CancellationToken cancellationToken) =>
+        new(directory, paths, Own(NewFile()), cancellationToken);
+
+    /// <summary>Pushes the blobs that the registry lacks, and then the manifest.</summary>
+    /// <returns>The number of bytes uploaded.</returns>
+    public Task<long> PushAsync(PreparedImage image, ImageReference target, CancellationToken cancellationToken) =>
+        ExplainAsync("cannot push", async () =>
+        {
+            var writer = new RepositoryWriter(_registries.OpenForPush(target, LoginFor(target)), TimeProvider.System);
+            var missing = new List<BlobSource>();
+            foreach (var blob in image.Blobs)
+            {
+                if (!await writer.HasAsync(blob, cancellationToken)) missing.Add(blob);
+            }
+
+            _downloads.Expect(0);
+            _totalBytes = missing.Sum(blob => blob.SizeBytes * (_remoteLayers.Contains(blob.Digest) ? 2 : 1));
+            var completeBytes = _uploadedBytes = 0;
+            foreach (var blob in missing)
+            {
+                await writer.UploadAsync(blob, sent => _uploadedBytes = completeBytes + sent, cancellationToken);
+                completeBytes += blob.SizeBytes;
+            }
+
+            await writer.PutManifestAsync(target.Version, image.Manifest, cancellationToken);
+            return completeBytes;
+        });
+
+    public void Dispose()
+    {
+        foreach (var file in _files) file.Dispose();
+        _http.Dispose();
+    }
+
+    private async Task<PreparedImage> ResolveAsync(
+        RepositoryClient repository, ImageReference name, CancellationToken cancellationToken)
+    {
+        async Task<ImageManifest> ReadAsync(string version) =>
+            ImageManifest.Parse(await repository.GetManifestAsync(version, cancellationToken));
+        var manifest = await (await ReadAsync(name.Version))
+            .ResolveAsync(ImagePlatform.OfHost, entry => ReadAsync(entry.Content.ToString()));
+        _remoteLayers.UnionWith(manifest.Layers.Select(layer => layer.Content));
+        var layers = manifest.Layers.Select(layer => new BlobSource(layer.Content, layer.Size,
+            OciTypeOf(layer.MediaType), async stop =>
+            {
+                var file = Own(NewFile());
+                await repository.DownloadAsync(layer, file, stop);
+                return file;
+            }));
+        return new(await repository.ReadConfigAsync(manifest.RequireConfig(), cancellationToken), [.. layers]);
+
+        static string OciTypeOf(string? mediaType) => BlobSource.LayerType + mediaType?.Split('.', '+') switch
+        {
+            [.., "tar"] => "",
+            [.., "zstd"] => "+zstd",
+            _ => "+gzip",
+        };
+    }
+
+    private RegistryLogin? LoginFor(ImageReference name) => _keyring.Lookup(name) is [var first, ..] ? first : null;
+
+    private FileStream Own(FileStream file)
+    {
+        _files.Add(file);
+        return file;
+    }
+
+    // Unlinked at once, so that nothing is left if the process is killed.
+    private static FileStream NewFile()
+    {
+        var file = new FileStream(Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.None, 1);
+        File.Delete(file.Name);
+        return file;
+    }
+
+    private static async Task<T> ExplainAsync<T>(string what, Func<Task<T>> work)
+    {
+        try
+        {
+            return await Task.Run(work);
+        }
+        catch (Exception failure) when (failure is RegistryException or InvalidDataException or ZstdSharp.ZstdException)
+        {
+            throw new IOException($"{what}: {failure.Message}", failure);
+        }
+    }
+}

@@ -1,0 +1,62 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.Images.Publishing;
+
+/// <summary>An image that is ready to push. Valid until its <see cref="ImagePublisher"/> is disposed.</summary>
+public sealed class PreparedImage
+{
+    internal const string ManifestType = "application/vnd.oci.image.manifest.v1+json";
+
+    private readonly byte[] _config;
+    private readonly ImmutableArray<BlobSource> _layers;
+
+    /// <exception cref="InvalidDataException">The configuration is malformed or lists other layers.</exception>
+    internal PreparedImage(byte[] config, ImmutableArray<BlobSource> layers)
+    {
+        if (ImageConfig.Parse(config).Layers.Count() != layers.Length)
+        {
+            throw new InvalidDataException("the image is corrupt: manifest and config layers differ");
+        }
+
+        (_config, _layers) = (config, layers);
+        var configBlob = new BlobSource(ContentDigest.Of(config), config.Length,
+            "application/vnd.oci.image.config.v1+json", _ => Task.FromResult<Stream>(new MemoryStream(config)));
+        Blobs = [.. layers.Add(configBlob).DistinctBy(blob => blob.Digest)];
+        Manifest = Encoding.UTF8.GetBytes(new JsonObject
+        {
+            ["schemaVersion"] = 2,
+            ["mediaType"] = ManifestType,
+            ["config"] = configBlob.ToDescriptor(),
+            ["layers"] = new JsonArray([.. layers.Select(layer => layer.ToDescriptor())]),
+        }.ToJsonString(new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }));
+    }
+
+    /// <summary>The image's names in the archive that it was read from.</summary>
+    public ImmutableArray<ImageReference> Names { get; internal init; } = [];
+
+    public ContentDigest Digest => ContentDigest.Of(Manifest);
+
+    internal byte[] Manifest { get; }
+
+    internal ImmutableArray<BlobSource> Blobs { get; }
+
+    /// <summary>Returns this image with a layer on top, whose directory becomes the working directory.</summary>
+    public PreparedImage With(DirectoryLayer layer)
+    {
+        var config = JsonNode.Parse(_config, new() { PropertyNameCaseInsensitive = true })!.AsObject();
+        var root = config.ObjectOrNew("rootfs");
+        root["type"] = "layers";
+        root.SetTexts("diff_ids", [.. root.Texts("diff_ids"), layer.DiffId.ToString()]);
+        config.ObjectOrNew("config")["WorkingDir"] = $"/{DirectoryLayer.Root}";
+        if (config["history"] is JsonArray { Count: > 0 } history)
+        {
+            history.Add(new JsonObject { ["created_by"] = "controlplane deploy" });
+        }
+
+        return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers.Add(layer.Blob));
+    }
+}

@@ -1,0 +1,78 @@
+using System.Net;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Client.Http;
+
+namespace ControlPlane.Images.Registries;
+
+/// <summary>
+/// Sends requests for <see cref="ImageTag.RegistryHost"/> to a server of the cluster with the connection's
+/// credentials, and all others to their own host.
+/// </summary>
+internal sealed class ClusterRegistryHandler(ApiConnection cluster) : DelegatingHandler(RegistryClient.CreateHandler())
+{
+    protected override async Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        if (request.RequestUri is not { Authority: ImageTag.RegistryHost } url)
+        {
+            return await base.SendAsync(request, cancellationToken);
+        }
+
+        var server = cluster.CurrentServer;
+        try
+        {
+            var response = await SendToServerAsync(request, url, cancellationToken);
+
+            // The caller retries a 503.
+            if (response.StatusCode == HttpStatusCode.ServiceUnavailable) await FailOverAsync(cancellationToken);
+            return response;
+        }
+        catch (Exception failure) when (
+            failure is HttpRequestException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            await FailOverAsync(cancellationToken);
+            if (cluster.CurrentServer == server) throw;
+            return await SendToServerAsync(request, url, cancellationToken);
+        }
+    }
+
+    private async Task<HttpResponseMessage> SendToServerAsync(
+        HttpRequestMessage request, Uri url, CancellationToken cancellationToken)
+    {
+        // Not shared, so that each request uses the current CAs and client certificate. The response outlives it.
+        using var servers = new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseCookies = false,
+            UseProxy = !cluster.Config.Servers.All(server => server.IsLoopback),
+            ConnectTimeout = TimeSpan.FromSeconds(15),
+            SslOptions = ClientTls.Of(cluster.Config),
+        });
+        request.RequestUri = new(cluster.CurrentServer.AbsoluteUri.TrimEnd('/') + url.PathAndQuery);
+        request.Headers.Authorization =
+            cluster.Config.BearerToken?.Invoke() is { Length: > 0 } token ? new("Bearer", token) : null;
+        try
+        {
+            return await servers.SendAsync(request, cancellationToken);
+        }
+        finally
+        {
+            request.RequestUri = url;
+        }
+    }
+
+    // This request needs a quorum, so it leaves the connection on a healthy server if there is one.
+    private async Task FailOverAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await cluster.FetchAsync(HttpMethod.Get, "/v2/", cancellationToken: cancellationToken);
+        }
+        catch (Exception failure) when (failure is ApiException or ServerUnreachableException)
+        {
+            // The caller reports the original failure.
+            return;
+        }
+    }
+}

@@ -1,0 +1,139 @@
+using ControlPlane.Etcd.Client;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Configuration;
+
+/// <summary>The settings for storing data in an external etcd cluster.</summary>
+/// <param name="Servers">One or more client URLs, either all <c>http</c> or all <c>https</c>.</param>
+/// <param name="Prefix">The key prefix, or null for the default.</param>
+/// <param name="CaFile">The PEM file with the CAs of etcd's certificate, or null for the system trust store.</param>
+/// <param name="CertFile">The PEM file with the client certificate, or null for none.</param>
+/// <param name="KeyFile">The PEM file with the key of <paramref name="CertFile"/>.</param>
+internal sealed record EtcdSettings(
+    IReadOnlyList<Uri> Servers, string? Prefix, string? CaFile, string? CertFile, string? KeyFile)
+{
+    public EtcdLogin? Login { get; init; }
+
+    /// <summary>Adds the user and the first line of the password file, if they are given.</summary>
+    /// <exception cref="UsageException">A flag is missing, or the file is unusable.</exception>
+    public static EtcdSettings? WithLogin(EtcdSettings? etcd, string? user, string? passwordFile)
+    {
+        if ((user ?? passwordFile) is null) return etcd;
+        if (etcd is null || string.IsNullOrEmpty(user) || string.IsNullOrEmpty(passwordFile))
+        {
+            throw new UsageException("--etcd-user and --etcd-password-file require each other and --etcd-servers");
+        }
+
+        try
+        {
+            return File.ReadLines(passwordFile).FirstOrDefault() is { Length: > 0 } password
+                ? etcd with { Login = new(user, password) }
+                : throw new UsageException($"--etcd-password-file: put the password on line 1 of {passwordFile}");
+        }
+        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"--etcd-password-file: {unreadable.Message} Specify a readable file.");
+        }
+    }
+
+    /// <returns>Null if <paramref name="servers"/> is null.</returns>
+    /// <exception cref="UsageException">A flag is invalid. The message names it.</exception>
+    public static EtcdSettings? Of(string? servers, string? prefix, string? caFile, string? certFile, string? keyFile)
+    {
+        if (servers is null)
+        {
+            if (prefix is not null)
+            {
+                throw new UsageException(
+                    "--etcd-prefix applies to an external etcd: specify it with --etcd-servers");
+            }
+
+            if ((caFile ?? certFile ?? keyFile) is not null)
+            {
+                throw new UsageException("--etcd-cafile, --etcd-certfile and --etcd-keyfile apply to an external "
+                    + "etcd: specify it with --etcd-servers");
+            }
+
+            return null;
+        }
+
+        var urls = servers.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+            .Select(ToUrl).ToList();
+        if (urls.Count == 0)
+        {
+            throw new UsageException(
+                "--etcd-servers is empty; specify URLs such as http://10.0.0.1:2379, separated by commas");
+        }
+
+        if (urls.Select(url => url.Scheme).Distinct().Count() > 1)
+        {
+            throw new UsageException(
+                "--etcd-servers mixes http and https; all URLs must use the same scheme");
+        }
+
+        if (urls[0].Scheme == Uri.UriSchemeHttp && (caFile ?? certFile ?? keyFile) is not null)
+        {
+            throw new UsageException(
+                "--etcd-cafile, --etcd-certfile and --etcd-keyfile require https URLs in --etcd-servers");
+        }
+
+        if (certFile is null != keyFile is null)
+        {
+            throw new UsageException("--etcd-certfile and --etcd-keyfile must be specified together");
+        }
+
+        if (prefix is { Length: 0 })
+        {
+            throw new UsageException("--etcd-prefix is empty; specify a prefix such as /controlplane/");
+        }
+
+        return new EtcdSettings(urls, prefix, caFile, certFile, keyFile);
+    }
+
+    /// <exception cref="UsageException">Settings for the embedded store are combined with an external etcd.</exception>
+    public static ServerSettings Validate(ServerSettings settings)
+    {
+        if (settings.Etcd is null) return settings;
+        if ((settings.Members ?? settings.Join) is not null
+            || (settings.PeerListen ?? settings.PeerAdvertise) is not null)
+        {
+            throw new UsageException("--etcd-servers conflicts with --initial-cluster, --join, --peer-listen and "
+                + "--peer-advertise: servers discover each other through etcd");
+        }
+
+        if (settings.SnapshotEntries is not null)
+        {
+            throw new UsageException(
+                $"--etcd-servers conflicts with {ServerFlags.SnapshotEntries.Flag}: start etcd with --snapshot-count");
+        }
+
+        if (settings.EtcdListen is not null)
+        {
+            throw new UsageException(
+                "--etcd-servers conflicts with --etcd-listen: point etcd's clients at etcd itself");
+        }
+
+        if (settings.Backups is not null)
+        {
+            throw new UsageException("--etcd-servers conflicts with --backup-to: use `etcdctl snapshot save`");
+        }
+
+        if (settings.QuotaBytes is not null)
+        {
+            throw new UsageException("--etcd-servers conflicts with --quota: start etcd with --quota-backend-bytes");
+        }
+
+        return settings;
+    }
+
+    private static Uri ToUrl(string text)
+    {
+        if (Uri.TryCreate(text, UriKind.Absolute, out var url) && (url.Scheme == Uri.UriSchemeHttp
+            || url.Scheme == Uri.UriSchemeHttps) && url.PathAndQuery == "/" && url.UserInfo.Length == 0)
+        {
+            return url;
+        }
+
+        throw new UsageException($"--etcd-servers: \"{text}\" is not a URL like http://10.0.0.1:2379");
+    }
+}

@@ -1,0 +1,25 @@
+namespace ControlPlane.Server.Configuration;
+
+/// <summary>
+/// One setting of <c>server</c> or <c>agent</c>. Defines its flag, environment variable, <c>--config</c> key and help
+/// text.
+/// </summary>
+/// <param name="Name">The key in the config file, such as <c>peer-listen</c>.</param>
+/// <param name="Placeholder">The value's placeholder in the help, such as <c>HOST:PORT</c>.</param>
+/// <param name="Help">One or two sentences, including the default.</param>
+internal sealed record Setting(string Name, string Placeholder, string Help)
+{
+    /// <summary>
+    /// Whether the value is a secret. Its flag is deprecated and hidden, because every local user can read a command
+    /// line.
+    /// </summary>
+    public bool IsSecret { get; init; }
+
+    public string Flag => $"--{Name}";
+
+    public string Variable => "CONTROLPLANE_" + Name.ToUpperInvariant().Replace('-', '_');
+
+    /// <summary>The value of <see cref="Variable"/>, or null if it is unset or empty.</summary>
+    public string? FromEnvironment =>
+        Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } value ? value : null;
+}

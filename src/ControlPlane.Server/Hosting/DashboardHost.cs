@@ -1,0 +1,74 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Client.Logging;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Dashboard;
+using ControlPlane.Replica;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+using Microsoft.AspNetCore.Builder;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>Serves the dashboard on its own port.</summary>
+internal sealed class DashboardHost : IAsyncDisposable
+{
+    private readonly WebApplication _app;
+    private readonly CancellationTokenSource _stopping;
+
+    private DashboardHost(WebApplication app, CancellationTokenSource stopping)
+    {
+        _app = app;
+        _stopping = stopping;
+    }
+
+    /// <summary>Returns the login link for a ticket.</summary>
+    /// <param name="host">A name or address of this host, used if the dashboard listens on a wildcard address.</param>
+    /// <param name="ticket">From <see cref="DashboardLogin"/>.</param>
+    public Uri LinkFor(string host, string ticket) =>
+        new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{ticket}");
+
+    /// <exception cref="CommandException">The port is in use.</exception>
+    public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
+        ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
+    {
+        var app = WebListener.Build(listen, identity, log);
+        var stopping = new CancellationTokenSource();
+        app.UseWebSockets();
+        app.UseAudit(api.Audit, "dashboard",
+            session => identity.Dashboard.IdentityOf(session) is { } user ? DashboardLogin.CallerOf(user) : null);
+        app.UseRouting();
+        app.MapDashboard(
+            new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),
+                ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
+                new ServerAccess(api, store, identity)),
+            identity.Dashboard, TimeProvider.System, stopping.Token);
+        app.MapSingleSignOn(api.Oidc is { } oidc ? new DashboardSignOn(oidc, identity.Dashboard) : null);
+        await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);
+        return new(app, stopping);
+    }
+
+    private static JsonObject ReadYaml(string text)
+    {
+        try
+        {
+            return YamlDocuments.Read(text, "line") is [{ Root: JsonObject document }] ? document
+                : throw ApiErrors.BadRequest("the YAML must be a single object, without \"---\"");
+        }
+        catch (ManifestException error)
+        {
+            throw ApiErrors.BadRequest(error.Message);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _app.StopAsync();
+        await _app.DisposeAsync();
+        _stopping.Dispose();
+    }
+}

@@ -1,0 +1,58 @@
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>
+/// Returns memory to the OS after a burst of work. The runtime collects only on allocation, so an idle server would
+/// keep the garbage from lists and large objects for hours.
+/// </summary>
+internal static class IdleGc
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    // The idle threshold per interval. Heartbeats, Lease renewals and a few users allocate less than this.
+    private const long IdleAllocationBytes = 50_000_000;
+
+    // Less garbage than this is not worth a pause.
+    private const long GarbageBytesMin = 100_000_000;
+
+    // A server that allocates less than this per interval has no users, so much less garbage is worth a pause.
+    private const long QuietAllocationBytes = 1_000_000, QuietGarbageBytesMin = 4_000_000;
+
+    // The pause is about 0.4 s per live gigabyte, and a leader that stalls for 0.5 s loses leadership. Larger heaps are
+    // left to the runtime.
+    private const long LiveBytesMax = 600_000_000;
+
+    /// <param name="recentBytes">Allocated in the last interval.</param>
+    /// <param name="garbageBytes">Allocated since the last collection by this class.</param>
+    public static bool IsDue(long recentBytes, long garbageBytes, long heapBytes) =>
+        (recentBytes <= IdleAllocationBytes && garbageBytes >= GarbageBytesMin)
+        || (recentBytes <= QuietAllocationBytes && garbageBytes >= Math.Max(QuietGarbageBytesMin, heapBytes / 3));
+
+    public static async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var (allocated, collected) = (0L, 0L);
+        using var timer = new PeriodicTimer(Interval);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(cancellationToken))
+            {
+                var before = allocated;
+                allocated = GC.GetTotalAllocatedBytes();
+                if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false))) continue;
+                collected = allocated;
+                // Only a full GC measures the live size. A background one pauses for a few milliseconds and finishes by
+                // the next tick.
+                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+                await timer.WaitForNextTickAsync(cancellationToken);
+                var heap = GC.GetGCMemoryInfo(GCKind.Background);
+                if (heap.HeapSizeBytes - heap.FragmentedBytes > LiveBytesMax) continue;
+                // The only mode that releases memory immediately.
+                GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // Shutting down.
+            return;
+        }
+    }
+}

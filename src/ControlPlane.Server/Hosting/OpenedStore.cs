@@ -1,0 +1,135 @@
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Client.Logging;
+using ControlPlane.Etcd.Client;
+using ControlPlane.Replica;
+using ControlPlane.Replica.Hosting;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>The store that a server runs on: either the embedded Raft store or an external etcd.</summary>
+/// <param name="Store">The interface that the layers above use.</param>
+/// <param name="Member">
+/// The same store as a Raft member. Null with an external etcd, whose membership its operator manages.
+/// </param>
+internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) : IAsyncDisposable
+{
+    private static readonly Task<string> Never = new TaskCompletionSource<string>().Task;
+
+    /// <summary>
+    /// Completes with the reason when this member is removed from its cluster. Never completes with an external etcd.
+    /// </summary>
+    public Task<string> Expelled => Member?.Expelled ?? Never;
+
+    /// <exception cref="CommandException">
+    /// The data directory or a credentials file is unusable, or a port is in use. The message gives the next step.
+    /// </exception>
+    public static async Task<OpenedStore> OpenAsync(
+        ServerSettings settings, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
+    {
+        if (settings.Etcd is { } etcd)
+        {
+            return new OpenedStore(await EtcdStore.OpenAsync(OptionsOf(settings, etcd, log), cancellationToken), null);
+        }
+
+        var member = await OpenMemberAsync(settings, identity, log, cancellationToken);
+        return new OpenedStore(member, member);
+    }
+
+    public ValueTask DisposeAsync() => ((IAsyncDisposable)Store).DisposeAsync();
+
+    private static async Task<ReplicaHost> OpenMemberAsync(
+        ServerSettings settings, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
+    {
+        if (settings.IsNewCluster && Directory.Exists(Path.Combine(settings.DataDirectory, "store")))
+        {
+            log.LogWarning(
+                "--initial-cluster-state new is only for a cluster's first start, and {Name} has data: remove the "
+                    + "flag. If this disk were lost, the server would bootstrap an empty cluster instead of contacting "
+                    + "its peers", settings.Name);
+        }
+
+        try
+        {
+            var defaults = new ReplicaOptions
+            {
+                Name = settings.Name,
+                DataDirectory = Path.Combine(settings.DataDirectory, "store"),
+                InitialCluster = settings.Members ?? (settings.Join is null
+                    ? [new PeerAddress(settings.Name, settings.PeerListen ?? "127.0.0.1:0")] : []),
+                IsNewCluster = settings.IsNewCluster,
+                RequiresExistingCluster = settings.RequiresExistingCluster,
+                Join = settings.Join ?? [],
+                PeerListen = settings.PeerListen,
+                PeerAdvertise = settings.PeerAdvertise,
+                Tls = new PeerTls(identity.PeerCertificate, identity.Trust),
+                Encryption = identity.Encryption,
+                Logger = log,
+                QuotaBytes = settings.QuotaBytes,
+            };
+            var snapshotEntries = settings.SnapshotEntries ?? defaults.SnapshotEntries;
+            return await ReplicaHost.OpenAsync(defaults with
+            {
+                HistoryDuration = settings.HistoryDuration ?? defaults.HistoryDuration,
+                HistoryBytes = settings.HistoryBytes ?? defaults.HistoryBytes,
+                ElectionTicks = (int?)(settings.ElectionTimeout / defaults.Tick) ?? defaults.ElectionTicks,
+                SnapshotEntries = snapshotEntries,
+                // Retaining more entries than one snapshot interval would only lengthen replay.
+                KeptEntries = (int)Math.Min(defaults.KeptEntries, snapshotEntries),
+            }, cancellationToken);
+        }
+        catch (UnusableDataDirectoryException unusable)
+        {
+            throw new CommandException(unusable.Message);
+        }
+        catch (SocketException taken)
+        {
+            throw new CommandException($"cannot listen for other servers on {settings.PeerListen}: {taken.Message}. "
+                + "Choose another --peer-listen, or stop the process that is using it.");
+        }
+    }
+
+    private static EtcdStoreOptions OptionsOf(ServerSettings settings, EtcdSettings etcd, ConsoleLog log)
+    {
+        var defaults = new EtcdStoreOptions
+        {
+            Endpoints = etcd.Servers,
+            Name = settings.Name,
+            Address = settings.Advertise ?? settings.Listen.ToString(),
+            Credentials = CredentialsOf(etcd),
+            Login = etcd.Login,
+            Logger = log,
+        };
+        return defaults with
+        {
+            Prefix = etcd.Prefix ?? defaults.Prefix,
+            HistoryDuration = settings.HistoryDuration is { } history
+                ? history > TimeSpan.Zero ? history : null : defaults.HistoryDuration,
+        };
+    }
+
+    private static EtcdCredentials? CredentialsOf(EtcdSettings etcd)
+    {
+        if (etcd.Servers[0].Scheme != Uri.UriSchemeHttps) return null;
+        var authorities = new X509Certificate2Collection();
+        var reading = etcd.CaFile;
+        try
+        {
+            if (etcd.CaFile is not null) authorities.ImportFromPemFile(etcd.CaFile);
+            reading = etcd.CertFile;
+            return new EtcdCredentials(authorities,
+                etcd.CertFile is null ? null : X509Certificate2.CreateFromPemFile(etcd.CertFile, etcd.KeyFile));
+        }
+        catch (Exception unusable)
+            when (unusable is CryptographicException or IOException or UnauthorizedAccessException)
+        {
+            throw new CommandException($"cannot use {reading} for etcd: {unusable.Message} Specify PEM files with "
+                + "--etcd-cafile, --etcd-certfile and --etcd-keyfile.");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Replica;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>Gives the dashboard access to this server.</summary>
+internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, PkiDirectory identity) : IServerAccess
+{
+    public async Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken) =>
+    [
+        Servers(),
+        new("Certificates", "of this server", ["Certificate", "Expires"],
+        [
+            ["cluster CA", ExpiryOf(identity.AuthorityPem)],
+            ["server", ExpiryOf(identity.Server.CertificatePem)],
+            ["administrator", ExpiryOf(identity.Admin.CertificatePem)],
+        ]),
+        // Read at this server's local revision, because the page matters most when there is no leader.
+        new("Plug-ins", "", PluginTable.Columns,
+            await PluginTable.ReadAsync(api.Client, api.Revisions.Newest, cancellationToken)),
+    ];
+
+    public IEnumerable<FailingWebhook> FailingWebhooks => api.FailingWebhooks().Select(failure =>
+        new FailingWebhook(
+            failure.Id.Configuration, failure.Id.Revision, failure.Id.Name, failure.Cause, failure.Since));
+
+    public string? WriterOf(long revision) => api.WriterOf(revision);
+
+    private static string ExpiryOf(string pem)
+    {
+        using var certificate = X509Certificate2.CreateFromPem(pem);
+        var end = certificate.NotAfter.ToUniversalTime();
+        return $"{end:yyyy-MM-dd}, in {(end - TimeProvider.System.GetUtcNow()).Days} days";
+    }
+
+    private StatusTable Servers()
+    {
+        var (members, leadership) = (store.Members, store.Leadership);
+        var newest = members.Max(member => member.MatchIndex);
+        return new("Servers", $"term {leadership.Term} · this server runs version {BuildInfo.Version}",
+            ["Server", "Role", "State", "Lag"],
+            [.. members.Select(member => (string[])
+            [
+                member.Id == leadership.Self ? $"{member.Name} (this server)" : member.Name,
+                member.Role.ToString().ToLowerInvariant(),
+                !member.HasStarted ? "not started" : member.UnreachableSince is null ? "reachable" : "✕ unreachable",
+                newest - member.MatchIndex is { } lag ? $"{lag} entries" : "shown on the leader",
+            ])]);
+    }
+}

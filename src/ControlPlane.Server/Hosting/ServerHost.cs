@@ -1,0 +1,283 @@
+using System.Diagnostics;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Images;
+using ControlPlane.Client.Logging;
+using ControlPlane.Controllers;
+using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Etcd.Hosting;
+using ControlPlane.PluginHosting;
+using ControlPlane.Replica;
+using ControlPlane.Replica.Hosting;
+using ControlPlane.Server.Backups;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>
+/// One server: the store, the API server and, while it is the leader, the controllers and the scheduler.
+/// </summary>
+internal sealed class ServerHost : IAsyncDisposable
+{
+    private readonly OpenedStore _opened;
+    private readonly ApiServerHost _api;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _leaderTasks;
+    private readonly Task _renewal;
+    private readonly Task _gc;
+    private readonly MesosHost? _mesos;
+    private DashboardHost? _dashboard;
+    private EtcdHost? _etcd;
+
+    private ServerHost(OpenedStore opened, ApiServerHost api, PkiDirectory identity, ServerSettings settings,
+        HeartbeatListener heartbeats, MesosHost? mesos, ConsoleLog log)
+    {
+        _opened = opened;
+        _api = api;
+        _mesos = mesos;
+        Identity = identity;
+        ServerMetrics.AddTo(api, settings, identity);
+        // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
+        PluginHost NewPluginHost(ControllerContext context) => new(context, new(
+            settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
+            path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
+        var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
+        List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
+        if (mesos is not null) others.Add(mesos.Endpoint.NewController);
+        if (settings.Backups is { } backups && opened.Member is { } member)
+        {
+            var sources = new BackupSources(
+                member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync, api.Images!.TryRepairAsync);
+            others.Add(_ =>
+                new BackupScheduler(backups, sources, member.State.Cluster, api.Client, TimeProvider.System, log));
+        }
+
+        var controllers = new ControllerRuntime(
+            api.Client,
+            new ControllerOptions
+            {
+                CaCertificate = () => identity.AuthorityPem,
+                NextKeyChange = () => identity.Changed,
+                Nodes = nodes,
+                IssueSecretToken = api.Tokens.IssueForSecretAsync,
+                SignCertificate = identity.SignRequest,
+            },
+            logger: log.For("controllers"),
+            others: [.. others]);
+        _gc = Task.WhenAll(
+            IdleGc.RunAsync(_stopping.Token),
+            HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
+        _leaderTasks = new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
+        _renewal = Task.WhenAll(
+            new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token),
+            new KeySync(settings.Name, identity, opened.Store, log).RunAsync(_stopping.Token));
+    }
+
+    public PkiDirectory Identity { get; }
+
+    /// <summary>The in-process API client.</summary>
+    public IResourceClient Client => _api.Client;
+
+    /// <summary>The API's URL for clients on this host.</summary>
+    public Uri Url => Addresses.ToClientUrl(_api.Addresses[0], "127.0.0.1");
+
+    /// <summary>Creates an administrator's login link, or returns null if the dashboard is disabled.</summary>
+    /// <param name="host">A name or address at which the browser reaches this host.</param>
+    public Uri? NewDashboardLink(string host) =>
+        _dashboard?.LinkFor(host, Identity.Dashboard.IssueAdministratorLink());
+
+    /// <summary>The URL of the etcd API, or null if it is disabled.</summary>
+    public Uri? EtcdUrl => _etcd?.Url;
+
+    /// <summary>The URL of the Mesos scheduler API, or null if it is disabled.</summary>
+    public Uri? MesosUrl => _mesos?.Url;
+
+    /// <summary>Returns the time since this process started.</summary>
+    public static TimeSpan SinceProcessStart()
+    {
+        using var process = Process.GetCurrentProcess();
+        return TimeProvider.System.GetUtcNow() - process.StartTime.ToUniversalTime();
+    }
+
+    /// <summary>
+    /// Starts a server and completes when its API is ready. In a multi-server cluster this waits for a leader, and logs
+    /// if that is slow.
+    /// </summary>
+    /// <exception cref="CommandException">
+    /// A port is in use, or the data directory is unusable. The message gives the next step.
+    /// </exception>
+    public static async Task<ServerHost> StartAsync(
+        ServerSettings settings, ConsoleLog log, CancellationToken cancellationToken)
+    {
+        string[] hosts = settings.Advertise is { } advertised ? [settings.Listen.Address.ToString(),
+            advertised[..advertised.LastIndexOf(':')]] : [settings.Listen.Address.ToString()];
+        // Parallelize startup: preload the API server's code while opening the keys and the log.
+        var loading = Task.Run(ApiServerHost.WarmUp, CancellationToken.None);
+        var identity = OpenIdentity(settings, log, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
+        var opened = await OpenedStore.OpenAsync(settings, identity, log.For("store"), cancellationToken);
+        try
+        {
+            await loading;
+            ServerHost? running = null;
+            var heartbeats = new HeartbeatListener();
+            var api = await ListenAsync(settings, identity, opened.Store, heartbeats,
+                (host, caller) => running?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
+                log, cancellationToken);
+            try
+            {
+                var mesos = settings.MesosListen is null ? null
+                    : await MesosHost.StartAsync(settings, api, identity, log, cancellationToken);
+                var server = running = new ServerHost(opened, api, identity, settings, heartbeats, mesos, log);
+                if (settings.EtcdListen is not null && opened.Member is { } member)
+                {
+                    server._etcd =
+                        await EtcdEndpoint.StartAsync(settings, api, identity, member, log, cancellationToken);
+                }
+
+                await server.WaitUntilReadyAsync(log, cancellationToken);
+
+                // Pods verify the cluster IP, and a server that has joined or was restored may lack the range's flag.
+                var ranges = api.FindLocally(
+                    new(ConfigMap.Resource, ClusterRanges.ConfigMapNamespace, ClusterRanges.ConfigMapName));
+                if (ranges is not null) identity.AddHost(ClusterRanges.Read(ranges.Object("data")).ApiAddress);
+                if (settings.DashboardListen is { } listen)
+                {
+                    server._dashboard =
+                        await DashboardHost.StartAsync(listen, opened.Store, api, identity, log, cancellationToken);
+                }
+
+                return server;
+            }
+            catch
+            {
+                await (running?.DisposeAsync() ?? api.DisposeAsync());
+                throw;
+            }
+        }
+        catch
+        {
+            await opened.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <summary>Serves until canceled. Throws if the leader's tasks fail.</summary>
+    public async Task RunUntilAsync(CancellationToken cancellationToken)
+    {
+        var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var registration = cancellationToken.Register(cancelled.SetResult);
+        await await Task.WhenAny(cancelled.Task, _leaderTasks, _opened.Expelled);
+        ThrowIfExpelled();
+    }
+
+    // A removed member no longer replicates. A server that kept running would only appear healthy.
+    private void ThrowIfExpelled()
+    {
+        if (_opened.Expelled is { IsCompletedSuccessfully: true, Result: var reason })
+        {
+            throw new CommandException(reason);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _leaderTasks;
+        await _renewal;
+        await _gc;
+        if (_dashboard is not null) await _dashboard.DisposeAsync();
+        if (_mesos is not null) await _mesos.DisposeAsync();
+        if (_etcd is not null) await _etcd.DisposeAsync();
+        await _api.DisposeAsync();
+        await _opened.DisposeAsync();
+        _stopping.Dispose();
+    }
+
+    private async Task WaitUntilReadyAsync(ConsoleLog log, CancellationToken cancellationToken)
+    {
+        for (var timeout = TimeSpan.FromSeconds(1); ; timeout = TimeSpan.FromSeconds(5))
+        {
+            try
+            {
+                await Task.WhenAny(_api.Ready, _opened.Expelled).WaitAsync(timeout, cancellationToken);
+                ThrowIfExpelled();
+                await _api.Ready;
+                return;
+            }
+            catch (TimeoutException)
+            {
+                var members = _opened.Store.Members.Select(member => $"{member.Name} ({member.PeerAddress})");
+                log.LogInformation("waiting for a leader of {Members} …", string.Join(", ", members));
+            }
+        }
+    }
+
+    private static PkiDirectory OpenIdentity(ServerSettings settings, ConsoleLog log, string[] hosts)
+    {
+        var dataDirectory = settings.DataDirectory;
+        try
+        {
+            return PkiDirectory.OpenOrCreate(dataDirectory, hosts, TimeProvider.System, settings.KeyFile, log);
+        }
+        catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandException($"cannot use {dataDirectory} as the data directory: {rejected.Message} Choose a "
+                + "writable directory with --data.");
+        }
+    }
+
+    private static async Task<ApiServerHost> ListenAsync(
+        ServerSettings settings, PkiDirectory identity, IReplicatedStore store, HeartbeatListener heartbeats,
+        Func<string, Caller, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await ApiServerHost.StartAsync(new ApiServerOptions
+            {
+                Listen = [settings.Listen],
+                ServerCertificate = identity.Certificate,
+                ClientTrust = identity.Trust,
+                AuthorityPem = () => identity.AuthorityPem,
+                FrontProxy = identity.FrontProxy,
+                Nodes = identity.Nodes,
+                TokenKeys = () => identity.Keys.TokenKeys,
+                Keys = new KeyAdministration(identity, store, TimeProvider.System),
+                Oidc = settings.Oidc,
+                DashboardLink = dashboardLink,
+                NodeLoss = settings.NodeLoss,
+                Ranges = settings.Ranges,
+                OnHeartbeat = heartbeats.OnHeartbeat,
+                AllowedOrigins = settings.AllowedOrigins,
+                Yaml = new YamlCodec(),
+                Images = new(Path.Combine(settings.DataDirectory, "registry"))
+                {
+                    QuotaBytes = settings.RegistryQuotaBytes ?? ImageRegistryOptions.DefaultQuotaBytes,
+                    NamespaceQuotaBytes = settings.RegistryNamespaceQuotaBytes,
+                    PeerTls = () => new()
+                    {
+                        ClientCertificateContext = identity.Certificate.Context,
+                        CertificateChainPolicy = identity.Trust.NewPolicy(),
+                    },
+                },
+                AdvertisedAddress = settings.Advertise,
+                Logging = log.For("apiserver"),
+                Audit = settings.Audit,
+            }, store, cancellationToken);
+        }
+        catch (IOException taken) when (taken.InnerException is Microsoft.AspNetCore.Connections.AddressInUseException
+            || taken.Message.Contains("in use"))
+        {
+            throw new CommandException($"cannot listen on {settings.Listen}: another process is using that port. "
+                + "Choose another --listen (port 0 is any free port), or stop that process.");
+        }
+    }
+}

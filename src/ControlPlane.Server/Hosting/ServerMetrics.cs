@@ -1,0 +1,53 @@
+using System.Security.Cryptography.X509Certificates;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>The metrics of a server's process, disk, certificates and backups.</summary>
+internal static class ServerMetrics
+{
+    public static void AddTo(ApiServerHost api, ServerSettings settings, PkiDirectory identity)
+    {
+        var (page, disk) = (api.Metrics, new DriveInfo(Path.GetFullPath(settings.DataDirectory)));
+        var started = (TimeProvider.System.GetUtcNow() - ServerHost.SinceProcessStart()).ToUnixTimeSeconds();
+        page.Add("controlplane_build_info", "Always 1.", "version", () => [(BuildInfo.Version, 1)]);
+        page.Add("controlplane_server_info", "Always 1.", "name", () => [(settings.Name, 1)]);
+        page.Add("controlplane_time_seconds", "The Unix time.",
+            () => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0);
+        page.Add("process_start_time_seconds", "When the process started.", () => started);
+        page.Add("process_resident_memory_bytes", "Resident memory.", () => Environment.WorkingSet);
+        page.Add("process_cpu_seconds_total", "User and system CPU time.",
+            () => Environment.CpuUsage.TotalTime.TotalSeconds, isCounter: true);
+        page.Add("controlplane_disk_size_bytes", "The size of the data directory's disk.", () => disk.TotalSize);
+        page.Add("controlplane_disk_free_bytes", "Free space on that disk.", () => disk.AvailableFreeSpace);
+        page.Add("controlplane_certificate_expiration_timestamp_seconds", "When a certificate expires.", "certificate",
+            () =>
+            [
+                ("ca", ExpiryOf(identity.AuthorityPem)),
+                ("server", ExpiryOf(identity.Server.CertificatePem)),
+                ("admin", ExpiryOf(identity.Admin.CertificatePem)),
+            ]);
+        page.Add("controlplane_backup_last_success_timestamp_seconds", "When the last backup succeeded, or 0.",
+            () => Backup() is not { } status ? null
+                : status.TryGetTime(out var time, "lastSuccessTime") ? time.ToUnixTimeSeconds() : 0);
+        page.Add("controlplane_backup_interval_seconds", "The expected time between backups.",
+            () => double.TryParse(Backup().Text("intervalSeconds"), out var seconds) ? seconds : null);
+        page.Add("controlplane_backup_failing", "1 if the last backup failed.",
+            () => Backup() is { } status ? Math.Sign(status.Text("lastError").Length) : null);
+
+        JsonObject? Backup() =>
+            api.FindLocally(new(ConfigMap.Resource, "kube-system", "controlplane-backup")).Object("data");
+    }
+
+    private static double ExpiryOf(string pem)
+    {
+        using var certificate = X509Certificate2.CreateFromPem(pem);
+        return new DateTimeOffset(certificate.NotAfter).ToUnixTimeSeconds();
+    }
+}

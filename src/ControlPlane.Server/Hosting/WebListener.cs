@@ -1,0 +1,53 @@
+using System.Net;
+using ControlPlane.Client.Logging;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>
+/// Opens an additional port. Uses plain HTTP on loopback, where traffic cannot be intercepted from other hosts and
+/// clients need not trust the cluster's CA, and HTTPS otherwise.
+/// </summary>
+internal static class WebListener
+{
+    public static WebApplication Build(IPEndPoint listen, PkiDirectory identity, ConsoleLog log)
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
+        {
+            kestrel.AddServerHeader = false;
+            kestrel.Listen(listen, options =>
+            {
+                if (IPAddress.IsLoopback(listen.Address)) return;
+                options.UseHttps(identity.Certificate.Current, https =>
+                    https.OnAuthenticate = (_, tls) => tls.ServerCertificateContext = identity.Certificate.Context);
+            });
+        });
+        builder.Services.AddSingleton<ILoggerFactory>(log);
+        builder.Services.AddRoutingCore();
+        return builder.Build();
+    }
+
+    /// <param name="subject">What is served and where, for the error.</param>
+    /// <exception cref="CommandException">The address is unavailable. The application is then disposed.</exception>
+    public static async Task StartAsync(
+        WebApplication app, string subject, Setting flag, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await app.StartAsync(cancellationToken);
+        }
+        catch (Exception error) when (error is IOException or System.Net.Sockets.SocketException)
+        {
+            await app.DisposeAsync();
+            throw new CommandException(
+                $"cannot serve {subject}: {error.Message} Choose another {flag.Flag} (port 0 is any free port).");
+        }
+    }
+}

@@ -1,0 +1,96 @@
+using System.CommandLine;
+using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Access;
+
+/// <summary><c>controlplane dashboard token</c>: issues, lists and revokes read-only tokens.</summary>
+internal static class DashboardTokenCommand
+{
+    private const int NameLengthMax = 40;
+
+    public static Command Create(Terminal terminal)
+    {
+        var name = new Argument<string>("NAME")
+        {
+            Description = "Names the client. All tokens with one name and namespace are revoked together.",
+            DefaultValueFactory = _ => "default",
+        };
+        var lifetime = new Option<string>("--ttl")
+        {
+            Description = "Lifetime of the token, from 10m to 87600h.",
+            HelpName = "720h",
+            DefaultValueFactory = _ => "720h",
+        };
+        var list = new Option<bool>("--list") { Description = "List the names that have tokens." };
+        var revoke = new Option<bool>("--revoke")
+        {
+            Description = "Invalidate the tokens of NAME and close their connections.",
+        };
+        var command = new CommandWithExamples("token", "Print a read-only token for your own dashboard. It covers "
+            + "all namespaces unless you give one, and cannot read Secrets.", """
+            controlplane dashboard token
+            controlplane dashboard token wallboard --namespace shop --ttl 2160h
+            controlplane dashboard token --list
+            controlplane dashboard token wallboard --namespace shop --revoke
+            """) { name, lifetime, list, revoke };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var client = parsed.GetValue(name)!;
+            var duration = Durations.Parse(parsed.GetValue(lifetime)!, "--ttl");
+            Validate(client, duration, parsed.GetValue(lifetime)!);
+            if (parsed.GetValue(list) && parsed.GetValue(revoke))
+            {
+                throw new UsageException("--list and --revoke cannot be combined; choose one");
+            }
+
+            using var cluster = options.Connect(parsed, terminal);
+            var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
+            var tokens = new DashboardTokens(cluster, @namespace);
+            var scope = @namespace is null ? "all namespaces" : $"namespace {@namespace}";
+            if (parsed.GetValue(list))
+            {
+                var rows = await tokens.ListAsync(cancellationToken);
+                if (rows.Count == 0) terminal.Error.WriteLine("No dashboard tokens.");
+                else new TablePrinter(terminal.Out).Print([["NAME", "NAMESPACE", "CREATED"], .. rows]);
+            }
+            else if (parsed.GetValue(revoke))
+            {
+                if (!await tokens.RevokeAsync(client, cancellationToken))
+                {
+                    throw new CommandException(
+                        $"no dashboard token \"{client}\" for {scope}; see `controlplane dashboard token --list`");
+                }
+
+                terminal.Out.WriteLine($"dashboard token {client} for {scope} revoked");
+            }
+            else
+            {
+                var (token, expires) = await tokens.IssueAsync(client, duration, cancellationToken);
+                terminal.Out.WriteLine(token);
+                terminal.Error.WriteLine($"The token can read {scope}, except Secrets, until {expires}.");
+                terminal.Error.WriteLine($"To revoke it: controlplane dashboard token {client} "
+                    + $"{(@namespace is null ? "" : $"--namespace {@namespace} ")}--revoke");
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static void Validate(string name, TimeSpan lifetime, string typedLifetime)
+    {
+        if (name.Length is 0 or > NameLengthMax || name[0] == '-' || name[^1] == '-'
+            || !name.All(letter => letter is (>= 'a' and <= 'z') or (>= '0' and <= '9') or '-'))
+        {
+            throw new UsageException($"NAME: \"{name}\" is invalid; use up to {NameLengthMax} lowercase letters, "
+                + "digits and inner hyphens, such as wallboard");
+        }
+
+        if (lifetime < TimeSpan.FromMinutes(10) || lifetime > TimeSpan.FromHours(87600))
+        {
+            throw new UsageException($"--ttl: {typedLifetime} is out of range; use a value from 10m to 87600h");
+        }
+    }
+}

@@ -1,0 +1,201 @@
+using System.CommandLine;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Cli;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Replica.Offline;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Access;
+
+/// <summary><c>controlplane keys</c>: rotates the cluster's keys and revokes certificates.</summary>
+internal static class KeysCommand
+{
+    public static Command Create(Terminal terminal) => new("keys", "Rotate the cluster's keys and revoke certificates.")
+    {
+        Status(terminal), Rotate(terminal), NewKubeConfig(terminal), Retire(terminal), Revoke(terminal),
+    };
+
+    private static Command Status(Terminal terminal)
+    {
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: text)",
+            HelpName = "FORMAT",
+        };
+        output.AcceptOnlyFromAmong("json");
+        var command = new CommandWithExamples("status",
+            "Show the active keys, the progress of a rotation, and the revoked certificates.",
+            "controlplane keys status") { output };
+        return WithAction(command, terminal, async (parsed, keys) =>
+        {
+            var status = await keys.SendAsync("status", []);
+            if (parsed.GetValue(output) is null) Print(status, terminal);
+            else terminal.Out.WriteLine(status);
+        });
+    }
+
+    private static Command Rotate(Terminal terminal)
+    {
+        var kinds = new Argument<string[]>("KEY")
+        {
+            Description = "ca (includes token), token or encryption",
+            Arity = ArgumentArity.OneOrMore,
+        };
+        kinds.AcceptOnlyFromAmong("ca", "token", "encryption");
+        var force = new Option<bool>("--force") { Description = "Do not wait for unreachable servers" };
+        var timeout = TimeoutOption();
+        var command = new CommandWithExamples("rotate",
+            "Generate new keys and switch all servers to them. Old credentials work until `keys retire`.", """
+            controlplane keys rotate ca
+            controlplane keys rotate encryption      # also turns encryption on in an upgraded cluster
+            """) { kinds, force, timeout };
+        return WithAction(command, terminal, (parsed, keys) => keys.RotateAsync(
+            parsed.GetValue(kinds)!, parsed.GetValue(force), Durations.Parse(parsed.GetValue(timeout)!, timeout.Name)));
+    }
+
+    private static Command NewKubeConfig(Terminal terminal)
+    {
+        var file = new Argument<string>("FILE") { Description = "File to create" };
+        var command = new CommandWithExamples("kubeconfig",
+            "Write an administrator's kubeconfig with a new certificate from the active CA.",
+            "controlplane keys kubeconfig admin.kubeconfig") { file };
+        return WithAction(command, terminal, async (parsed, keys) =>
+        {
+            var path = parsed.GetValue(file)!;
+            if (path.Length == 0 || Path.Exists(path)) throw new UsageException($"\"{path}\" is not a new file");
+            var issued = await keys.SendAsync("credentials", []);
+            DurableFile.Write(path, KubeConfigWriter.ToYaml("controlplane", issued.Text("user"), keys.Servers,
+                issued.Text("authorities"), issued.Text("certificate"), issued.Text("key")));
+            terminal.Out.WriteLine($"export KUBECONFIG={Path.GetFullPath(path)}");
+        });
+    }
+
+    private static Command Retire(Terminal terminal)
+    {
+        var force = new Option<bool>("--force")
+        {
+            Description = "Do not wait for unreachable servers or for agents; those that lag are locked out",
+        };
+        var grace = new Option<string>("--grace")
+        {
+            Description = "Time for pods to read their new tokens, after all agents have switched",
+            HelpName = "DURATION",
+            DefaultValueFactory = _ => "2m",
+        };
+        var timeout = TimeoutOption();
+        var command = new CommandWithExamples("retire",
+            "Finish a rotation: reject all certificates and tokens that the old keys signed.",
+            "controlplane keys retire") { force, grace, timeout };
+        return WithAction(command, terminal, (parsed, keys) => keys.RetireAsync(
+            parsed.GetValue(force), Durations.Parse(parsed.GetValue(grace)!, grace.Name),
+            Durations.Parse(parsed.GetValue(timeout)!, timeout.Name)));
+    }
+
+    private static Command Revoke(Terminal terminal)
+    {
+        Option<string?> file = new("--file") { Description = "A certificate or kubeconfig", HelpName = "FILE" };
+        Option<string?> serial = new("--serial") { Description = "A certificate's serial number", HelpName = "HEX" };
+        Option<string?> user = new("--user") { Description = "All certificates with this CN", HelpName = "NAME" };
+        Option<string?> node = new("--node") { Description = "All certificates of this node", HelpName = "NAME" };
+        var command = new CommandWithExamples("revoke",
+            "Reject existing certificates on all ports, and close their streams. This cannot be undone.", """
+            controlplane keys revoke --file ann.crt
+            controlplane keys revoke --node worker-1
+            controlplane keys revoke --user kubernetes-admin     # then copy DATA/kubeconfig from a server
+            """) { file, serial, user, node };
+        return WithAction(command, terminal, async (parsed, keys) =>
+        {
+            if (new[] { file, serial, user, node }.Select(option => parsed.GetValue(option)).OfType<string>().ToList()
+                is not [{ Length: > 0 }])
+            {
+                throw new UsageException("specify exactly one of --file, --serial, --user and --node");
+            }
+
+            var number = parsed.GetValue(file) is { } path ? SerialIn(path) : parsed.GetValue(serial);
+            var name = parsed.GetValue(node) is { } scope ? new NodeScope(scope).UserName : parsed.GetValue(user);
+            var result = await keys.SendAsync("revoke", new() { ["serial"] = number, ["user"] = name });
+            terminal.Out.WriteLine(
+                name is null ? $"revoked certificate {number}" : $"revoked all existing certificates of {name}");
+            foreach (var server in result.Texts("pendingServers"))
+            {
+                terminal.Error.WriteLine($"warning: server {server} has not confirmed this. It enforces the "
+                    + "revocation once it is connected and upgraded");
+            }
+
+            if (result.Flag("isOwn") == true)
+            {
+                terminal.Out.WriteLine("That includes yours. Each server has a valid kubeconfig in its data "
+                    + "directory, and the same certificate in pki/admin.crt and pki/admin.key.");
+            }
+        });
+    }
+
+    private static string SerialIn(string path)
+    {
+        var text = File.ReadAllText(path);
+        try
+        {
+            using var certificate = text.Contains("-----BEGIN") ? X509Certificate2.CreateFromPem(text)
+                : KubeConfig.Load(path).Resolve().ClientCertificate?.Invoke() ?? throw new CommandException(
+                    $"{path} has no client certificate; revoke a user's token with `controlplane user revoke`");
+            return certificate.Subject != certificate.Issuer ? certificate.SerialNumber
+                : throw new CommandException($"{path} is a CA; replace it with `controlplane keys rotate ca`");
+        }
+        catch (CryptographicException invalid)
+        {
+            throw new CommandException($"--file {path}: {invalid.Message}");
+        }
+    }
+
+    private static Option<string> TimeoutOption() => new("--timeout")
+    {
+        Description = "How long to wait for each step",
+        HelpName = "DURATION",
+        DefaultValueFactory = _ => "2m",
+    };
+
+    private static Command WithAction(Command command, Terminal terminal, Func<ParseResult, KeysApi, Task> run)
+    {
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            await run(parsed, new(cluster, terminal, cancellationToken));
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static void Print(JsonObject status, Terminal terminal)
+    {
+        List<string[]> rows =
+        [
+            ["CA", $"{status.Text("ca")}, expires {status.Text("caExpires")}"],
+            ["token key", status.Text("tokenKey")],
+            ["encryption key", status.TextOrNull("encryptionKey") ?? "none: Secrets are not encrypted"],
+            ["rotation", status.Text("phase") switch
+            {
+                "prepared" => "new keys are not in use yet; repeat `controlplane keys rotate` if it was interrupted",
+                "activated" => "old credentials are still accepted; finish with `controlplane keys retire`",
+                _ => "none in progress",
+            }],
+            .. status.Texts("pendingNodes").Select(node => new[] { "node with old keys", node }),
+            .. status.Texts("revoked").Select(entry => entry.Split('/', 3))
+                .Select(parts => new[] { $"revoked {parts[0]}", parts[^1] }),
+        ];
+        new TablePrinter(terminal.Out).Print(rows);
+        terminal.Out.WriteLine();
+        new TablePrinter(terminal.Out).Print([
+            ["SERVER", "STATE", "KEYS", "SECRETS"],
+            .. status.Items("servers").Select(server => new[]
+            {
+                server.Text("name"), server.Flag("reachable") == true ? "reachable" : "unreachable",
+                server.Flag("current") == true ? "current" : "different",
+                server.Flag("encrypted") == true ? "encrypted" : status["encryptionKey"] is null ? "plain" : "pending",
+            })]);
+    }
+}

@@ -1,0 +1,173 @@
+using System.CommandLine;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Cli;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Replica.Offline;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Access;
+
+/// <summary><c>controlplane user</c>: adds, lists and revokes users.</summary>
+internal static class UserCommand
+{
+    public static Command Create(Terminal terminal) => new("user", "Give people access to the cluster, and revoke it.")
+    {
+        CreateAdd(terminal), CreateList(terminal), CreateRevoke(terminal),
+    };
+
+    private static CommandWithExamples CreateAdd(Terminal terminal)
+    {
+        var name = NameArgument();
+        var role = new Option<string>("--role")
+        {
+            Description = "ClusterRole to grant, such as view, edit or admin.",
+            HelpName = "ROLE",
+            Required = true,
+        };
+        var everywhere = new Option<bool>("--all-namespaces", "-A") { Description = "Grant the role cluster-wide." };
+        var lifetime = new Option<string>("--ttl")
+        {
+            Description = "Lifetime of the kubeconfig, from 10m to 87600h.",
+            HelpName = "8760h",
+            DefaultValueFactory = _ => "8760h",
+        };
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "New file to write the kubeconfig to (default: NAME.kubeconfig, which is replaced).",
+            HelpName = "FILE",
+        };
+        var command = new CommandWithExamples("add", "Grant a user a role and write a kubeconfig for them. Run it "
+            + "again to grant more roles or to renew the kubeconfig.",
+            """
+            controlplane user add alice --role view --namespace shop
+            controlplane user add bob@example.com --role edit --namespace shop --ttl 720h
+            """) { name, role, everywhere, lifetime, output };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var (user, roleName) = (parsed.GetValue(name)!, parsed.GetValue(role)!);
+            if (UserRecords.NameError(user) is { } error) throw new UsageException($"user name \"{user}\" {error}");
+            var duration = Durations.Parse(parsed.GetValue(lifetime)!, "--ttl");
+            var path = parsed.GetValue(output) ?? $"{user}.kubeconfig";
+            if (parsed.GetValue(output) is not null && Path.Exists(path))
+            {
+                throw new CommandException($"--output: {path} already exists; remove it or choose another file");
+            }
+
+            using var cluster = options.Connect(parsed, terminal);
+            if (cluster.HasExplicitNamespace == parsed.GetValue(everywhere))
+            {
+                throw new UsageException("choose where the role applies: either --namespace NS or --all-namespaces");
+            }
+
+            var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
+            var users = new UserApi(cluster.Connection);
+            await users.RequireRoleAsync(roleName, cancellationToken);
+            var level = @namespace is null ? null : await users.PodSecurityLevelAsync(@namespace, cancellationToken);
+            var authority = await users.AuthorityAsync(cancellationToken);
+            var (token, expires) = await users.IssueTokenAsync(user, duration, cancellationToken);
+
+            // Label before binding, so that the user can never create an unrestricted pod.
+            if (level == "") await users.EnforceBaselineAsync(@namespace!, cancellationToken);
+            await users.BindAsync(user, roleName, @namespace, cancellationToken);
+
+            // Queues explain why a pod is pending, but a binding in a namespace cannot grant a cluster-scoped kind.
+            var getsQueues = @namespace is not null && roleName is "view" or "edit" or "admin";
+            if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
+            var home = await users.DefaultNamespaceAsync(
+                user, roleName, @namespace, DefaultNamespaceOf(path), cancellationToken);
+            var servers = cluster.Connection.Config.Servers;
+            Write(path, KubeConfigWriter.ToYaml(
+                "controlplane", user, servers, authority, token: token, @namespace: home));
+            terminal.Out.WriteLine($"user {user} has the role {roleName} in "
+                + (@namespace is null ? "all namespaces" : $"namespace {@namespace}")
+                + (getsQueues ? ", and can read the queues" : ""));
+            if (home != @namespace) terminal.Out.WriteLine($"the kubeconfig's default namespace stays {home}");
+            terminal.Out.WriteLine(DescribePodSecurity(@namespace, level));
+            terminal.Out.WriteLine($"wrote {path}, valid until {expires}; send it over a private channel");
+            if (servers.All(server => server.IsLoopback))
+            {
+                terminal.Error.WriteLine($"warning: the server address {servers[0].Authority} works only on this host");
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static string? DefaultNamespaceOf(string kubeconfig)
+    {
+        try
+        {
+            return File.Exists(kubeconfig) ? KubeConfig.Load(kubeconfig).Resolve().Namespace : null;
+        }
+        catch (KubeConfigException)
+        {
+            return null;
+        }
+    }
+
+    private static CommandWithExamples CreateList(Terminal terminal)
+    {
+        var command = new CommandWithExamples("list", "List the users and their roles.", "controlplane user list");
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var users = await new UserApi(cluster.Connection).ListAsync(cancellationToken);
+            if (users.Count == 0) terminal.Error.WriteLine("No users. Add one with `controlplane user add`.");
+            else new TablePrinter(terminal.Out).Print([["NAME", "ADDED", "ROLES"], .. users]);
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static CommandWithExamples CreateRevoke(Terminal terminal)
+    {
+        var name = NameArgument();
+        var command = new CommandWithExamples("revoke", "Invalidate all kubeconfigs of a user, close their open "
+            + "connections and delete the role bindings that `user add` created.",
+            "controlplane user revoke alice") { name };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var user = parsed.GetValue(name)!;
+            using var cluster = options.Connect(parsed, terminal);
+            var users = new UserApi(cluster.Connection);
+            var wasRevoked = await users.DeleteRecordAsync(user, cancellationToken);
+            var remaining = await users.UnbindAsync(user, cancellationToken);
+            if (!wasRevoked) throw new CommandException($"no user \"{user}\"; see `controlplane user list`");
+            terminal.Out.WriteLine($"user {user} revoked");
+            foreach (var binding in remaining)
+            {
+                terminal.Error.WriteLine($"warning: {binding} still names {user} and applies if the name is reused");
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static Argument<string> NameArgument() => new("NAME") { Description = "The user's name or email address." };
+
+    private static string DescribePodSecurity(string? @namespace, string? level) => level switch
+    {
+        null => "no namespace was labeled: if the role can create pods, it is root on the nodes through any namespace "
+            + $"without {UserApi.PodSecurityLabel}",
+        "" => $"labeled namespace {@namespace} {UserApi.PodSecurityLabel}=baseline: new pods there, also those of "
+            + "existing workloads, cannot be privileged, mount host paths or run as host processes",
+        _ => $"namespace {@namespace} keeps {UserApi.PodSecurityLabel}={level}",
+    };
+
+    private static void Write(string path, string kubeconfig)
+    {
+        try
+        {
+            DurableFile.Write(path, kubeconfig);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandException($"cannot write {path}: {failure.Message} Run this again with another --output.");
+        }
+    }
+}

@@ -1,0 +1,177 @@
+using System.CommandLine;
+using ControlPlane.Api.Quantities;
+using ControlPlane.ApiServer.Images;
+using ControlPlane.Cli;
+using ControlPlane.Replica.Offline;
+using ControlPlane.Server.Backups;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+
+namespace ControlPlane.Commands.Backups;
+
+/// <summary><c>controlplane backup</c>: handles the backups that servers write. Needs no server.</summary>
+internal static class BackupCommand
+{
+    public static Command Create(Terminal terminal) =>
+        new("backup", "Create a key for scheduled backups, list them and restore one.")
+        {
+            Keygen(terminal), List(terminal), Restore(terminal),
+        };
+
+    private static CommandWithExamples Keygen(Terminal terminal)
+    {
+        var file = new Argument<string>("FILE") { Description = "New file for the private key" };
+        var keygen = new CommandWithExamples(
+            "keygen", "Create an age key pair, and print the public key for `server --backup-recipient`.", """
+            controlplane backup keygen backup.key
+            """) { file };
+        keygen.SetAction(parsed =>
+        {
+            var (path, key) = (parsed.GetValue(file)!, AgeKeys.NewPrivate());
+            if (path.Length == 0 || Path.Exists(path))
+            {
+                throw new CommandException($"\"{path}\" is not a new file; a key is never overwritten");
+            }
+
+            var recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(key));
+            DurableFile.Write(path, $"# public key: {recipient}\n{AgeKeys.FormatPrivate(key)}\n");
+            terminal.Error.WriteLine($"Keep {path} away from the servers. No backup can be restored without it.");
+            terminal.Out.WriteLine(recipient);
+            return ExitCode.Success;
+        });
+        return keygen;
+    }
+
+    private static CommandWithExamples List(Terminal terminal)
+    {
+        var location = new Argument<string>("LOCATION") { Description = "The servers' --backup-to" };
+        var list = new CommandWithExamples("list", "List backups, oldest first.", """
+            controlplane backup list s3://backups/production
+            """) { location };
+        list.SetAction(async (parsed, stop) =>
+        {
+            var place = parsed.GetValue(location)!;
+            using var storage = IBackupStorage.Open(place);
+            var rows = (await storage.ListAsync(stop)).Where(file => file.Name.EndsWith(BackupWriter.Extension))
+                .OrderBy(file => file.Name, StringComparer.Ordinal)
+                .Select(file => (string[])[Path.Join(place, file.Name), ByteSize.Format(file.SizeBytes)]).ToList();
+            if (rows.Count == 0) terminal.Error.WriteLine($"no backups in {place}");
+            else new TablePrinter(terminal.Out).Print([["BACKUP", "SIZE"], .. rows]);
+            return ExitCode.Success;
+        });
+        return list;
+    }
+
+    private static CommandWithExamples Restore(Terminal terminal)
+    {
+        var source = new Argument<string>("BACKUP") { Description = "A file or S3 URL from `backup list`" };
+        var identity = new Option<string>("--identity")
+        {
+            Description = "File with the private key, from `backup keygen` or age-keygen",
+            HelpName = "FILE",
+            Required = true,
+        };
+        var port = new Option<ushort>("--port")
+        {
+            Description = "Port of the API in the new kubeconfig",
+            DefaultValueFactory = _ => 6443,
+        };
+        var restore = new CommandWithExamples("restore",
+            "Create a new server's data directory from a backup. Run it once per server, with the same backup.", """
+            controlplane backup restore backup.tar.gz.age --identity backup.key --data s1 --name s1 \
+              --initial-cluster s1=10.0.1.1:7000,s2=10.0.1.2:7000,s3=10.0.1.3:7000
+            """) { source, identity, port };
+        var options = RestoreOptions.AddTo(restore);
+        restore.SetAction(async (parsed, stop) =>
+        {
+            var (target, keys) = (options.Read(parsed), ReadIdentities(parsed.GetValue(identity)!));
+            string[] parts = [BackupArchive.Registry, BackupArchive.Pki];
+            if (parts.Select(part => Path.Combine(target.Data, part)).FirstOrDefault(Path.Exists) is { } existing)
+            {
+                throw new CommandException($"{existing} exists: a restore never overwrites data; use another --data");
+            }
+
+            var staging = Path.Combine(target.IsDryRun ? Path.GetTempPath() : target.Data, $"restore-{Guid.NewGuid()}");
+            DurableFile.CreateDirectory(staging);
+            try
+            {
+                await ExtractAsync(parsed.GetValue(source)!, keys, staging, terminal, stop);
+                var hosts = target.Members.Select(member => member.Address[..member.Address.LastIndexOf(':')])
+                    .Distinct().ToList();
+                var pki = PkiDirectory.OpenOrCreate(
+                    staging, [.. hosts.Select(host => host.Trim('[', ']'))], TimeProvider.System);
+                SnapshotCommand.Restore(Path.Combine(staging, BackupArchive.Snapshot), target, terminal, () =>
+                {
+                    foreach (var part in parts.Where(part => Directory.Exists(Path.Combine(staging, part))))
+                    {
+                        DurableFile.PublishDirectory(Path.Combine(staging, part), Path.Combine(target.Data, part));
+                    }
+
+                    var kubeconfig = Path.GetFullPath(Path.Combine(target.Data, "kubeconfig"));
+                    AdminKubeConfig.Write(
+                        kubeconfig, [.. hosts.Select(host => new Uri($"https://{host}:{parsed.GetValue(port)}"))], pki);
+                    terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
+                });
+                return ReportImages(staging, target, terminal);
+            }
+            finally
+            {
+                Directory.Delete(staging, recursive: true);
+            }
+        });
+        return restore;
+    }
+
+    // Incomplete images fail a verification, but must not prevent the recovery of everything else.
+    private static int ReportImages(string staging, RestoreTarget target, Terminal terminal)
+    {
+        var registry = Path.Combine(target.IsDryRun ? staging : target.Data, BackupArchive.Registry);
+        if (ImageRegistry.IncompleteImagesOf(Path.Combine(staging, BackupArchive.Snapshot), registry) is { } images)
+        {
+            var problem = $"the backup has missing or corrupt blobs of {images}; push these images again after the "
+                + "restore, or use an older backup";
+            terminal.Error.WriteLine(target.IsDryRun ? throw new CommandException(problem) : $"warning: {problem}");
+        }
+
+        return ExitCode.Success;
+    }
+
+    private static List<byte[]> ReadIdentities(string path)
+    {
+        if (!File.Exists(path)) throw new UsageException("--identity: no such file; specify the private key's file");
+        var keys = File.ReadLines(path).Select(line => AgeKeys.ParsePrivate(line.Trim())).OfType<byte[]>().ToList();
+        return keys.Count > 0 ? keys : throw new UsageException(
+            $"--identity: {path} has no valid AGE-SECRET-KEY-1… line; specify the file from `backup keygen`");
+    }
+
+    private static async Task ExtractAsync(
+        string source, List<byte[]> keys, string directory, Terminal terminal, CancellationToken stop)
+    {
+        var name = Path.GetFileName(source);
+        if (name.Length == 0 || Directory.Exists(source))
+        {
+            throw new UsageException($"specify one of the backups that `controlplane backup list {source}` shows");
+        }
+
+        using var storage = IBackupStorage.Open(name == source ? "." : source[..^name.Length]);
+        var (content, sizeBytes) = await storage.ReadAsync(name, stop);
+        var doneBytes = 0L;
+        try
+        {
+            await ProgressIndicator.ShowAsync(terminal, "reading", ReadAsync(), bytes: () => (doneBytes, sizeBytes));
+        }
+        catch (InvalidDataException unusable)
+        {
+            throw new CommandException($"cannot restore {source}: {unusable.Message}");
+        }
+
+        async Task<long> ReadAsync()
+        {
+            await using var owned = content;
+            await StreamPipe.CountAsync(content, bytes => doneBytes = bytes, encrypted => StreamPipe.RunAsync(
+                plain => AgeFile.DecryptAsync(encrypted, plain, keys, stop),
+                plain => BackupArchive.ExtractAsync(plain, directory, stop)), stop);
+            return doneBytes;
+        }
+    }
+}

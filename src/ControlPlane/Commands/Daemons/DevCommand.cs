@@ -1,0 +1,296 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Agent;
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Cli;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Logging;
+using ControlPlane.Commands.Follow;
+using ControlPlane.Commands.Objects;
+using ControlPlane.Hosting;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Hosting;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Commands.Daemons;
+
+/// <summary><c>controlplane dev</c>: runs a whole cluster in one process.</summary>
+internal static class DevCommand
+{
+    // The maximum time that Ctrl-C waits for all pods, each of which gets its own grace period.
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(35);
+
+    // With more nodes than this, Lease renewals every two seconds would saturate the server.
+    private const int QuickNodesMax = 100;
+
+    public static Command Create(Terminal terminal)
+    {
+        var data = new Option<string>("--data")
+        {
+            Description = "Data directory.",
+            HelpName = "DIR",
+            DefaultValueFactory = _ => ".controlplane",
+        };
+        var listen = new Option<string>("--listen")
+        {
+            Description = "Listen address of the API; port 0 picks a free port.",
+            HelpName = "HOST:PORT",
+            DefaultValueFactory = _ => "127.0.0.1:6443",
+        };
+        var dashboard = new Option<string>("--dashboard-listen")
+        {
+            Description = "Listen address of the dashboard; port 0 picks a free port.",
+            HelpName = "HOST:PORT",
+            DefaultValueFactory = _ => "127.0.0.1:8080",
+        };
+        var kubeconfig = new Option<string?>("--kubeconfig")
+        {
+            Description = "Kubeconfig file to write (default DIR/kubeconfig); ~/.kube/config is never modified.",
+            HelpName = "FILE",
+        };
+        var apply = new Option<string[]>("--apply")
+        {
+            Description = "Apply these manifests after startup and stream their progress; can be repeated.",
+            HelpName = "FILE|DIR",
+            DefaultValueFactory = _ => [],
+        };
+        var demo = new Option<bool>("--demo")
+        {
+            Description = "Run a demo Job that needs only /bin/sh, stream its progress, and keep serving.",
+        };
+        var untilComplete = new Option<bool>("--until-complete")
+        {
+            Description = "Exit when every applied Job has finished: with 0 if all completed, 1 if any failed.",
+        };
+        var nodes = new Option<string?>("--simulated-nodes")
+        {
+            Description = "Add N simulated nodes that run nothing.",
+            HelpName = "N",
+        };
+        var runtime = new Option<string?>(AgentFlags.Runtime.Flag)
+        {
+            Description = AgentFlags.Runtime.Help,
+            HelpName = AgentFlags.Runtime.Placeholder,
+        };
+        var registries = new Option<string?>(AgentFlags.Registries.Flag)
+        {
+            Description = AgentFlags.Registries.Help,
+            HelpName = AgentFlags.Registries.Placeholder,
+        };
+        var etcd = new Option<string?>("--etcd-listen")
+        {
+            Description = "Listen address of the etcd v3 API (default: disabled).",
+            HelpName = "HOST:PORT",
+        };
+        var etcdTls = new Option<bool>("--etcd-tls")
+        {
+            Description = "If false, serve the etcd API without TLS or authentication, so that every local user "
+                + "can read and write everything.",
+            HelpName = "true|false",
+            DefaultValueFactory = _ => true,
+        };
+        var etcdServers = new Option<string?>("--etcd-servers")
+        {
+            Description = "Store data in this existing etcd cluster instead of in DIR.",
+            HelpName = "URL,…",
+        };
+        var userNamespace = new Option<bool>("--user-namespace")
+        {
+            Description = "Without root, run in a user namespace, so that pods can use images and volumes. If false, "
+                + "pods run as host processes and can use setuid binaries such as sudo.",
+            HelpName = "true|false",
+            DefaultValueFactory = _ => true,
+        };
+        static Option<string?> OptionOf(Setting one) =>
+            new(one.Flag) { Description = one.Help, HelpName = one.Placeholder };
+        var (pods, services) = (OptionOf(ServerFlags.ClusterCidr), OptionOf(ServerFlags.ServiceRange));
+        var (origins, mesos) = (OptionOf(ServerFlags.AllowedOrigins), OptionOf(ServerFlags.MesosListen));
+        var ingress = new DevIngress();
+        var command = new CommandWithExamples(
+            "dev", "Run a whole cluster in one process: server, agent and dashboard, as the current user.",
+            """
+            controlplane dev
+            controlplane dev --demo                                    # with a demo Job
+            controlplane dev --runtime process                         # run pods as host processes, not containers
+            controlplane dev --apply job.yaml --until-complete         # run a manifest, then exit
+            controlplane dev --data ./try --listen 127.0.0.1:0 --simulated-nodes 100
+            """)
+        {
+            data, listen, dashboard, kubeconfig, demo, apply, untilComplete, nodes, runtime, registries, etcd, etcdTls,
+            etcdServers, userNamespace,
+            pods, services, origins, mesos, ingress.Http, ingress.Https,
+        };
+        foreach (var row in LogSettings.Rows)
+        {
+            command.Add(new Option<string?>(row.Flag) { Description = row.Help, HelpName = row.Placeholder });
+        }
+
+        command.SetAction(async (result, stop) =>
+        {
+            var log = LogSettings.Open(
+                terminal.Error, "server", row => result.GetValue<string?>(row.Flag) ?? row.FromEnvironment);
+            var directory = Path.GetFullPath(result.GetValue(data)!);
+            var paths = result.GetValue(apply)!;
+            var isDemo = result.GetValue(demo);
+            if (result.GetValue(untilComplete) && paths.Length == 0 && !isDemo)
+            {
+                throw new UsageException(
+                    "--until-complete needs --apply FILE|DIR or --demo: there is nothing to wait for");
+            }
+
+            var simulatedCount = result.GetValue(nodes) is { } text
+                ? AgentCommand.Positive(AgentFlags.SimulatedNodes, text) : 0;
+            var chosen = AgentCommand.RuntimeOf(result.GetValue(runtime) ?? AgentFlags.Runtime.FromEnvironment);
+            var addresses = AgentCommand.RegistriesOf(result.GetValue(registries));
+            var namespaceError = Environment.IsPrivilegedProcess || chosen.Kind == AgentRuntime.Oci ? null
+                : result.GetValue(userNamespace) ? Rootless.Enter() : "--user-namespace is false";
+            // Read the manifests first, so that an invalid file fails before anything starts.
+            var manifests = paths.Length == 0 ? [] : await Manifests.ReadAsync(paths, terminal.In, stop);
+            if (isDemo) manifests = [.. Manifests.Demo(), .. manifests];
+            var settings = new ServerSettings(
+                "dev", directory, Addresses.ParseListenAddress(result.GetValue(listen)!, "--listen"))
+            {
+                DashboardListen = Addresses.ParseListenAddress(result.GetValue(dashboard)!, "--dashboard-listen"),
+                NodeLoss = simulatedCount > QuickNodesMax ? new() : NodeLossTimes.Quick,
+                Etcd = EtcdSettings.Of(result.GetValue(etcdServers), null, null, null, null),
+                EtcdListen = result.GetValue(etcd) is { } etcdAddress
+                    ? Addresses.ParseListenAddress(etcdAddress, "--etcd-listen") : null,
+                MesosListen = result.GetValue(mesos) is { } mesosAddress
+                    ? Addresses.ParseListenAddress(mesosAddress, mesos.Name) : null,
+                HasEtcdTls = result.GetValue(etcdTls),
+                Ranges = ServerCommand.RangesOf(result.GetValue(pods), null, result.GetValue(services)),
+                AllowedOrigins = Addresses.ParseOrigins(result.GetValue(origins) ?? "", origins.Name),
+            };
+            var configPath = Path.GetFullPath(result.GetValue(kubeconfig) ?? Path.Combine(directory, "kubeconfig"));
+            foreach (var line in Rootless.Limitations(chosen.Kind, namespaceError))
+            {
+                terminal.Error.WriteLine($"Note: {line}");
+            }
+
+            var run = new Run(terminal, log, directory, configPath, simulatedCount, options => options with
+            {
+                Runtime = chosen.Kind,
+                ContainerdSocket = chosen.Socket,
+                Registries = addresses,
+            }, ingress.NodePatchOf(result));
+            return await run.RunAsync(
+                EtcdSettings.Validate(settings), manifests, isDemo, result.GetValue(untilComplete), stop);
+        });
+        return command;
+    }
+
+    /// <param name="configure">Configures the agent that runs real pods.</param>
+    private sealed class Run(Terminal terminal, ConsoleLog log, string directory, string kubeconfig, int simulatedNodes,
+        Func<AgentOptions, AgentOptions> configure, JsonObject ingressPatch)
+    {
+        public async Task<int> RunAsync(ServerSettings settings,
+            IReadOnlyList<ManifestItem> manifests, bool isDemo, bool untilComplete, CancellationToken stop)
+        {
+            using var traces = TraceExport.Start("controlplane", log);
+            await using var server = await ServerHost.StartAsync(settings, log, stop);
+            AdminKubeConfig.Write(kubeconfig, [server.Url], server.Identity);
+            terminal.Out.WriteLine(
+                $"Ready: {Address(server.Url)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
+            terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
+            if (server.NewDashboardLink("127.0.0.1") is { } login) terminal.Out.WriteLine($"Dashboard: {login}");
+            if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
+            if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, directory, terminal.Out);
+            if (simulatedNodes > 0)
+            {
+                terminal.Out.WriteLine(
+                    $"Nodes: {AgentOptions.DefaultNodeName} runs pods; {simulatedNodes} simulated nodes run "
+                        + "nothing and get the pods that do not fit on it");
+            }
+
+            await using var connector = Connect(server, new(AgentOptions.DefaultNodeName), log);
+            await using var simulatedConnector =
+                simulatedNodes > 0 ? Connect(server, AgentCommand.SimulatedScope(null), log) : null;
+            var own = connector.Options(Path.Combine(directory, "agent")) with
+            {
+                Logger = log.For("agent"),
+                HiddenDirectories = [directory],
+            };
+            var agents = new List<AgentHost> { new(configure(own)) };
+            if (simulatedConnector is not null)
+            {
+                var options = simulatedConnector.Options(Path.Combine(directory, "simulated-agent")) with
+                {
+                    Logger = log.For("agent"),
+                };
+                agents.Add(new(AgentCommand.Simulated(options, simulatedNodes)));
+            }
+
+            var code = ExitCode.Success;
+            try
+            {
+                await DevQueues.EnsureAsync(server.Client, log, stop);
+                foreach (var agent in agents)
+                {
+                    await agent.StartAsync(stop);
+                    _ = FinishRegistrationAsync(agent, server, log, stop);
+                }
+
+                if (manifests.Count > 0) code = await ApplyAsync(manifests, isDemo || untilComplete, stop);
+                if (isDemo && !untilComplete && !stop.IsCancellationRequested) PrintNextSteps();
+                if (!untilComplete) await server.RunUntilAsync(stop);
+            }
+            finally
+            {
+                if (stop.IsCancellationRequested)
+                {
+                    terminal.Error.WriteLine(
+                        "Stopping: terminating pods gracefully, then closing the store (Ctrl-C again to force) …");
+                }
+
+                using var timeout = new CancellationTokenSource(StopTimeout);
+                await Task.WhenAll(agents.Select(agent => agent.StopAsync(killPods: true, timeout.Token)));
+            }
+
+            return code;
+        }
+
+        private void PrintNextSteps() => terminal.Out.WriteLine($"""
+
+            The cluster runs until Ctrl-C. In another terminal, in this directory:
+              controlplane get jobs,pods
+              controlplane logs job/hello
+            kubectl works as well, after the "export" line above.
+            """);
+
+        private async Task<int> ApplyAsync(
+            IReadOnlyList<ManifestItem> manifests, bool untilComplete, CancellationToken stop)
+        {
+            using var cluster = new Cluster(KubeConfig.Load(kubeconfig).Resolve(), null, terminal);
+            var (applied, failures) = await ApplyCommand.RunAsync(cluster, manifests, isDryRun: false, terminal, stop);
+            if (failures > 0) return ExitCode.Failed;
+            return await JobFollower.RunAsync(cluster.Client, cluster.Logs,
+                applied.Select(one => one.Object), terminal, untilComplete, stop, isClusterStopping: true);
+        }
+
+        private async Task FinishRegistrationAsync(
+            AgentHost agent, ServerHost server, ConsoleLog log, CancellationToken stop)
+        {
+            try
+            {
+                await agent.WhenRegistered;
+                if (!agent.NodeNames.Contains(AgentOptions.DefaultNodeName)) return;
+                await DevIngress.ApplyAsync(server.Client, ingressPatch, stop);
+            }
+            catch (Exception error) when (error is NodeNameTakenException or ApiException)
+            {
+                log.LogError("{Reason}", error.Message);
+            }
+        }
+
+        private static AgentConnector Connect(ServerHost server, NodeScope scope, ConsoleLog log) =>
+            new(NodeCredentials.InProcess(server.Identity, server.Url, scope), log);
+
+        private static string Address(Uri url) => url.GetLeftPart(UriPartial.Authority);
+    }
+}

@@ -1,0 +1,23 @@
+using System.CommandLine;
+using ControlPlane.Cli;
+using ControlPlane.Client.Logging;
+using ControlPlane.IngressProxy;
+
+namespace ControlPlane.Commands.Daemons;
+
+/// <summary><c>controlplane ingress-proxy</c>: the command of the built-in ingress's pods.</summary>
+internal static class IngressProxyCommand
+{
+    public static Command Create(Terminal terminal)
+    {
+        var command = new Command("ingress-proxy", "Serve Ingresses. Agents start this command.") { Hidden = true };
+        command.SetAction(async (_, stop) =>
+        {
+            await using var proxy =
+                new IngressProxyHost(ProxyPod.FromEnvironment(), TimeProvider.System, new ConsoleLog(terminal.Error));
+            await proxy.RunAsync(stop);
+            return ExitCode.Success;
+        });
+        return command;
+    }
+}

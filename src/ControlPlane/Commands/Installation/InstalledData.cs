@@ -1,0 +1,74 @@
+using ControlPlane.Agent;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Installation;
+
+/// <summary>The data directory of a server, an agent or <c>dev</c>, as <c>uninstall</c> sees it.</summary>
+internal sealed class InstalledData(string path) : IDisposable
+{
+    // The user may have chosen a directory that has other content, so only these entries are deleted. The last of each
+    // list identifies the directory, so that an interrupted deletion can be repeated.
+    private static readonly string[] AgentEntries =
+    [
+        "pods", "volumes", "images", "pinned", "network-cache", "pod-range", "name-ports", "relays-ports",
+        "mount-points.json", "api-port", "servers.json", "kubeconfig", "lock", "agent-id",
+    ];
+
+    private static readonly string[] ServerEntries =
+        ["agent", "simulated-agent", "store", "registry", "plugins", "kubeconfig", "join-token", "pki"];
+
+    private readonly List<FileStream> _locks = [];
+
+    public string FullPath => path;
+
+    public bool IsRecognized => IsServer || IsAgent(path);
+
+    /// <summary>The directory of the agent, which <c>dev</c> keeps inside its server's. Null if it has none.</summary>
+    public string? AgentDirectory => Array.Find([path, Path.Combine(path, "agent")], IsAgent);
+
+    private bool IsServer => File.Exists(Path.Combine(path, "pki", "ca.key"))
+        && File.Exists(Path.Combine(path, "pki", "admin.crt"));
+
+    /// <summary>Takes the locks of the agent and the store until disposed.</summary>
+    /// <exception cref="CommandException">A process is using the directory.</exception>
+    public void Lock()
+    {
+        foreach (var name in (string[])["lock", "store/lock", "agent/lock"])
+        {
+            var file = Path.Combine(path, name);
+            try
+            {
+                if (File.Exists(file)) _locks.Add(new(file, FileMode.Open, FileAccess.ReadWrite, FileShare.None));
+            }
+            catch (IOException)
+            {
+                throw new CommandException($"a server or agent is using {path}; stop it and run this command again");
+            }
+        }
+    }
+
+    /// <summary>Deletes the data, and the directory if that leaves it empty.</summary>
+    /// <returns>The names of the entries that remain.</returns>
+    public List<string> Delete()
+    {
+        string[] entries = [.. IsAgent(path) ? AgentEntries : [], .. IsServer ? ServerEntries : []];
+        foreach (var entry in entries) AgentCleanup.Delete(Path.Combine(path, entry));
+        List<string> rest = [.. new DirectoryInfo(path).GetFileSystemInfos().Select(entry => entry.Name).Order()];
+        if (rest is not ([] or [".gitignore"])) return rest;
+        File.Delete(Path.Combine(path, ".gitignore"));
+        try
+        {
+            Directory.Delete(path);
+        }
+        catch (IOException)
+        {
+            // It is a mount point, and now empty.
+        }
+
+        return [];
+    }
+
+    public void Dispose() => _locks.ForEach(file => file.Dispose());
+
+    private static bool IsAgent(string directory) => File.Exists(Path.Combine(directory, "agent-id"));
+}

@@ -1,0 +1,113 @@
+using System.CommandLine;
+using System.Diagnostics;
+using ControlPlane.Agent;
+using ControlPlane.Cli;
+using ControlPlane.Commands.Daemons;
+using ControlPlane.Hosting;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Installation;
+
+/// <summary><c>controlplane uninstall</c>: removes this host's server and agent.</summary>
+internal static class UninstallCommand
+{
+    public static Command Create(Terminal terminal, Command server, Command agent)
+    {
+        var data = new Option<string?>("--data")
+        {
+            Description = "Uninstall only the server, agent or dev cluster with this data directory, which needs no "
+                + "unit (default: those of the units).",
+            HelpName = "DIR",
+        };
+        var delete = new Option<bool>("--delete-data")
+        {
+            Description = "Also delete the store, keys, images, logs and local volumes. This cannot be undone.",
+        };
+        var runtime = new Option<string?>(AgentFlags.Runtime.Flag)
+        {
+            Description = "The containerd socket of an agent without a unit, if it is not the default.",
+            HelpName = "oci:SOCKET",
+        };
+        var command = new CommandWithExamples("uninstall", "Stop this host's server, agent and pods, and remove their "
+            + "systemd units, links, firewall rules, mounts and cgroups. Keeps the data.",
+            """
+            controlplane uninstall
+            controlplane uninstall --data .controlplane-agent --delete-data
+            """) { data, delete, runtime };
+        command.SetAction(async (parsed, stop) =>
+        {
+            if (parsed.GetValue(data) == "") throw new UsageException("--data is empty; name a directory");
+            var (units, paths) = Select([agent, server], parsed.GetValue(data));
+            var socket = AgentCommand.RuntimeOf(parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime).Socket;
+            foreach (var unit in units) await SystemctlAsync(["disable", "--now", Path.GetFileName(unit.UnitPath)]);
+            foreach (var path in paths)
+            {
+                using var directory = new InstalledData(path);
+                if (!directory.IsRecognized) terminal.Out.WriteLine($"Skipped {path}: not a data directory");
+                else await CleanAsync(directory, socket, parsed.GetValue(delete), terminal, stop);
+            }
+
+            // Delete the units last, so that a repeat after a failure still finds the data directories.
+            foreach (var unit in units)
+            {
+                File.Delete(unit.UnitPath);
+                terminal.Out.WriteLine($"Removed {unit.UnitPath}");
+            }
+
+            if (units.Count > 0) await SystemctlAsync(["daemon-reload"]);
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static (List<InstalledUnit> Units, List<string> Paths) Select(Command[] commands, string? data)
+    {
+        var only = data is null ? null : Path.TrimEndingDirectorySeparator(Path.GetFullPath(data));
+        var units = commands.Select(InstalledUnit.Find).OfType<InstalledUnit>()
+            .Where(unit => only is null || unit.Data?.TrimEnd('/') == only).ToList();
+        if (units.Count > 0)
+        {
+            if (!Environment.IsPrivilegedProcess) throw new CommandException("removing units needs root; use sudo");
+            return (units, [.. units.Select(unit => unit.Data).OfType<string>().Distinct()]);
+        }
+
+        if (only is null)
+        {
+            throw new CommandException("this host has no controlplane-server or controlplane-agent unit; for a "
+                + "process that was started in another way, name its directory with --data");
+        }
+
+        using var directory = new InstalledData(only);
+        return directory.IsRecognized ? ([], [only]) : throw new CommandException($"--data {data}: not a data "
+            + "directory that this user can read; give the --data of the server or agent, and run as the same user");
+    }
+
+    private static async Task CleanAsync(
+        InstalledData directory, string? socket, bool deletesData, Terminal terminal, CancellationToken stop)
+    {
+        directory.Lock();
+        if (directory.AgentDirectory is { } agent)
+        {
+            terminal.Out.WriteLine($"Stopping the pods of {agent} …");
+            await AgentCleanup.RunAsync(agent, socket, TimeProvider.System, stop);
+            terminal.Out.WriteLine("Removed their mounts, cgroups, links and firewall rules");
+        }
+
+        var path = directory.FullPath;
+        terminal.Out.WriteLine(!deletesData ? $"Kept {path}. To delete it, run this with --data and --delete-data"
+            : directory.Delete() is { Count: > 0 } rest ? $"Deleted the data in {path}; kept {string.Join(", ", rest)}"
+            : $"Deleted {path}");
+    }
+
+    private static async Task SystemctlAsync(string[] arguments)
+    {
+        // sd_booted(3). Without systemd, no unit is running.
+        if (!Directory.Exists("/run/systemd/system")) return;
+
+        // Unlike env, Process.Start would also search the working directory.
+        using var process = Process.Start("/usr/bin/env", ["systemctl", .. arguments]);
+        await process.WaitForExitAsync();
+        if (process.ExitCode == 0) return;
+        throw new CommandException($"systemctl {string.Join(' ', arguments)} failed; fix that and run this again");
+    }
+}

@@ -1,0 +1,53 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Membership;
+
+/// <summary>Calls the cluster membership API.</summary>
+internal static class MemberApi
+{
+    public const string Root = "/controlplane/v1/";
+
+    /// <summary>The list of members, with the image blobs that each lacks.</summary>
+    public const string ListWithBlobs = "members?blobs=true";
+
+    private static readonly TimeSpan PromoteRetryInterval = TimeSpan.FromMilliseconds(500);
+
+    /// <exception cref="ApiException">The server rejected the request.</exception>
+    public static async Task<JsonObject> SendAsync(Cluster cluster,
+        Terminal terminal, HttpMethod method, string path, JsonObject? body, CancellationToken cancellationToken)
+    {
+        ReadOnlyMemory<byte>? bytes = body is null ? null : Encoding.UTF8.GetBytes(body.ToJsonString());
+        var response = await ProgressIndicator.ShowAsync(terminal, "contacting the servers",
+            cluster.Connection.FetchAsync(method, Root + path, bytes, cancellationToken: cancellationToken));
+        return JsonNode.Parse(response) as JsonObject ?? throw new CommandException(
+            "unexpected response from the server; check that the client and server versions match");
+    }
+
+    public static string QueryOf(bool isForced) => isForced ? "?force=true" : "";
+
+    /// <summary>Promotes a learner, retrying until it has caught up or the timeout expires.</summary>
+    public static async Task<JsonObject> PromoteAsync(
+        Cluster cluster, Terminal terminal, string member, TimeSpan timeout, bool isForced,
+        CancellationToken cancellationToken)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                return await SendAsync(cluster,
+                    terminal, HttpMethod.Post, $"members/{Uri.EscapeDataString(member)}/promote{QueryOf(isForced)}",
+                    null, cancellationToken);
+            }
+            catch (ApiException rejection)
+                when (rejection.Status.Code == 409 && TimeProvider.System.GetElapsedTime(started) < timeout)
+            {
+                await Task.Delay(PromoteRetryInterval, cancellationToken);
+            }
+        }
+    }
+}

@@ -1,0 +1,173 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Cli;
+
+namespace ControlPlane.Commands.Membership;
+
+/// <summary><c>controlplane member</c>: manages the members of the Raft cluster.</summary>
+internal static class MemberCommand
+{
+    public static Command Create(Terminal terminal) => new("member", "Manage the servers that replicate the store.")
+    {
+        List(terminal), Add(terminal),
+            Promote(terminal), Remove(terminal), Update(terminal), ForceNewClusterCommand.Create(terminal),
+    };
+
+    private static CommandWithExamples List(Terminal terminal)
+    {
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: a table)",
+            HelpName = "FORMAT",
+        };
+        output.AcceptOnlyFromAmong("json");
+        var list = new CommandWithExamples(
+            "list", "List the members, including the leader and any that are unreachable.", """
+            controlplane member list
+            controlplane member list -o json
+            """)
+        {
+            output,
+        };
+        var options = ClusterOptions.AddTo(list, hasNamespace: false);
+        list.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var document = await MemberApi.SendAsync(
+                cluster, terminal, HttpMethod.Get, MemberApi.ListWithBlobs, null, cancellationToken);
+            if (parsed.GetValue(output) == "json") terminal.Out.WriteLine(document.ToJsonString());
+            else Print(document, terminal);
+            return ExitCode.Success;
+        });
+        return list;
+    }
+
+    private static CommandWithExamples Add(Terminal terminal)
+    {
+        var name = new Argument<string>("NAME") { Description = "Name of the new server, such as s4" };
+        var address = new Option<string>("--peer-address")
+        {
+            Description = "Address at which the other servers will reach it",
+            HelpName = "HOST:PORT",
+            Required = true,
+        };
+        var add = new CommandWithExamples("add",
+            "Add a server as a learner and print the command that starts it. Promote it once it has caught up.", """
+            controlplane member add s4 --peer-address 10.0.0.4:7000
+            """)
+        {
+            name, address,
+        };
+        var options = ClusterOptions.AddTo(add, hasNamespace: false);
+        add.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var body = new JsonObject { ["name"] = parsed.GetValue(name), ["peerAddress"] = parsed.GetValue(address) };
+            var added =
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "members", body, cancellationToken);
+            var all = (await MemberApi.SendAsync(
+                cluster, terminal, HttpMethod.Get, "members", null, cancellationToken))["members"] as JsonArray ?? [];
+            var others = all.OfType<JsonObject>()
+                .Where(member => $"{member["id"]}" != $"{added["id"]}" && $"{member["role"]}" != "learner")
+                .Select(member => $"{member["name"]}={member["peerAddress"]}");
+            terminal.Out.WriteLine($"member {added["name"]} added as a learner, id {added["id"]}");
+            terminal.Out.WriteLine("Copy pki/ from a running server into an empty directory, and start it with:");
+            terminal.Out.WriteLine($"  controlplane server --name {added["name"]} --data DIR --listen HOST:PORT "
+                + $"--peer-listen {added["peerAddress"]} --join {string.Join(',', others)}");
+            terminal.Out.WriteLine($"and when it has caught up: controlplane member promote {added["name"]}");
+            return ExitCode.Success;
+        });
+        return add;
+    }
+
+    private static CommandWithExamples Promote(Terminal terminal)
+    {
+        var wait = new Option<double>("--wait")
+        {
+            Description = "Seconds to wait for it to catch up (default: fail immediately)",
+            HelpName = "SECONDS",
+        };
+        var force = new Option<bool>("--force") { Description = "Promote it even if it lacks image blobs" };
+        return Change(terminal, "promote", "Promote a learner to a voter once it has the log and the image blobs.",
+            "controlplane member promote s4\ncontrolplane member promote s4 --wait 60",
+            [wait, force], async (cluster, parsed, nameOrId, cancellationToken) =>
+            {
+                var promoted = await MemberApi.PromoteAsync(cluster, terminal, nameOrId,
+                    Saturating.Seconds(parsed.GetValue(wait)), parsed.GetValue(force), cancellationToken);
+                return $"member {promoted["name"]} promoted to voter";
+            });
+    }
+
+    private static CommandWithExamples Remove(Terminal terminal)
+    {
+        var force = new Option<bool>("--force") { Description = "Remove it even if images are lost with it" };
+        return Change(terminal, "remove",
+            "Remove a server permanently. Its ID is never reused, and it cannot rejoin with its data.",
+            "controlplane member remove s2",
+            [force], async (cluster, parsed, nameOrId, cancellationToken) =>
+            {
+                var path = $"members/{Uri.EscapeDataString(nameOrId)}{MemberApi.QueryOf(parsed.GetValue(force))}";
+                var removed =
+                    await MemberApi.SendAsync(cluster, terminal, HttpMethod.Delete, path, null, cancellationToken);
+                return $"member {removed["name"]} removed, id {removed["id"]}";
+            });
+    }
+
+    private static CommandWithExamples Update(Terminal terminal)
+    {
+        var address = new Option<string>("--peer-address")
+        {
+            Description = "New address at which the other servers reach it",
+            HelpName = "HOST:PORT",
+            Required = true,
+        };
+        return Change(terminal, "update", "Update the peer address of a member.",
+            "controlplane member update s2 --peer-address 10.0.0.9:7000",
+            [address], async (cluster, parsed, nameOrId, cancellationToken) =>
+            {
+                var body = new JsonObject { ["peerAddress"] = parsed.GetValue(address) };
+                var updated = await MemberApi.SendAsync(
+                    cluster, terminal, HttpMethod.Put, $"members/{Uri.EscapeDataString(nameOrId)}",
+                    body, cancellationToken);
+                return $"member {updated["name"]} now has peer address {updated["peerAddress"]}";
+            });
+    }
+
+    private static CommandWithExamples Change(
+        Terminal terminal, string verb, string description, string examples, IReadOnlyList<Option> more,
+        Func<Cluster, ParseResult, string, CancellationToken, Task<string>> change)
+    {
+        var nameOrId = new Argument<string>("MEMBER")
+        {
+            Description = "Name or ID, as shown by `controlplane member list`",
+        };
+        var command = new CommandWithExamples(verb, description, examples) { nameOrId };
+        foreach (var option in more) command.Add(option);
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            terminal.Out.WriteLine(await change(cluster, parsed, parsed.GetValue(nameOrId)!, cancellationToken));
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static void Print(JsonObject document, Terminal terminal)
+    {
+        var rows = new List<IReadOnlyList<string>> { (string[])["NAME", "ID", "ROLE", "STATE", "PEER ADDRESS"] };
+        foreach (var member in (document["members"] as JsonArray ?? []).OfType<JsonObject>())
+        {
+            var since = member["unreachableSince"] is { } moment ? $" since {moment}" : "";
+            var blobs = member.Number("missingBlobs") is > 0 and var count ? $", lacks {count} image blobs" : "";
+            var state = $"{member["state"]}{since}{(member["diskFull"] is null ? "" : ", disk full")}{blobs}";
+            rows.Add((string[])[$"{member["name"]}",
+                $"{member["id"]}", $"{member["role"]}", state, $"{member["peerAddress"]}"]);
+        }
+
+        new TablePrinter(terminal.Out).Print(rows);
+        if (document["versionFloor"] is { } floor) terminal.Out.WriteLine($"version floor {floor}");
+    }
+}

@@ -1,0 +1,38 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Cli;
+
+namespace ControlPlane.Commands.Membership;
+
+/// <summary><c>controlplane move-leader</c>.</summary>
+internal static class MoveLeaderCommand
+{
+    public static Command Create(Terminal terminal)
+    {
+        var target = new Argument<string?>("MEMBER")
+        {
+            Description = "Name or ID of the new leader (default: the most up-to-date follower)",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var command = new CommandWithExamples(
+            "move-leader", "Transfer leadership to another server, for example before maintenance.", """
+            controlplane move-leader
+            controlplane move-leader s2
+            """)
+        {
+            target,
+        };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var body = new JsonObject();
+            if (parsed.GetValue(target) is { } wanted) body["target"] = wanted;
+            var leader =
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "move-leader", body, cancellationToken);
+            terminal.Out.WriteLine($"{leader["name"]} is now the leader");
+            return ExitCode.Success;
+        });
+        return command;
+    }
+}

@@ -1,0 +1,162 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Workflows;
+using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
+using ControlPlane.Client.Http;
+using ControlPlane.Commands.Follow;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands.Objects;
+
+/// <summary><c>controlplane logs</c>.</summary>
+internal static class LogsCommand
+{
+    // With -f, the time to wait for the pod of a newly created Job to start.
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
+
+    public static Command Create(Terminal terminal)
+    {
+        var what = new Argument<string>("what")
+        {
+            Description = "A pod, or a workload such as job/NAME or workflowrun/NAME for its newest or failed pod",
+            HelpName = "POD | RES/NAME",
+        };
+        var container = new Option<string?>("--container", "-c")
+        {
+            Description = "Container name, if the pod has several",
+            HelpName = "NAME",
+        };
+        var follow = new Option<bool>("--follow", "-f") { Description = "Stream new output" };
+        var tail = new Option<long?>("--tail") { Description = "Show only the last N lines", HelpName = "N" };
+        var since = new Option<string?>("--since")
+        {
+            Description = "Show only lines newer than a duration, such as 30s or 5m",
+            HelpName = "TIME",
+        };
+        var previous = new Option<bool>("--previous", "-p") { Description = "Show the previous container's logs" };
+        var timestamps = new Option<bool>("--timestamps") { Description = "Prefix each line with a timestamp" };
+        var command = new CommandWithExamples("logs", "Print the logs of a container.", """
+            controlplane logs job/pi
+            controlplane logs -f pi-x7k2f                 # stream until the container exits
+            controlplane logs web-0 -c sidecar --tail 20 --timestamps
+            """)
+        {
+            what, container, follow, tail, since, previous, timestamps,
+        };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            if (parsed.GetValue(tail) is < 0 and not -1)
+            {
+                throw new UsageException($"--tail: {parsed.GetValue(tail)} is invalid; must be 0 or more");
+            }
+
+            var query = new LogQuery(
+                parsed.GetValue(container),
+                parsed.GetValue(follow),
+                parsed.GetValue(previous),
+                parsed.GetValue(timestamps),
+                parsed.GetValue(tail) is >= 0 and var lines ? lines : null,
+                parsed.GetValue(since) is { } text ? Durations.Parse(text, "--since") : null);
+            using var cluster = options.Connect(parsed, terminal);
+            var (pod, failed) = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
+            query = query with { Container = query.Container ?? failed };
+            await using var log = await ProgressIndicator.ShowAsync(
+                terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, terminal, cancellationToken));
+            // Flush output as it arrives, including partial lines. A log need not be line-oriented text.
+            using var reader = new StreamReader(log);
+            var buffer = new char[8192];
+            while (await reader.ReadAsync(buffer, cancellationToken) is > 0 and var count)
+            {
+                terminal.Out.Write(buffer, 0, count);
+                terminal.Out.Flush();
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    // Returns a container only if it made a Job fail.
+    private static async Task<(string Pod, string? Container)> PodOf(
+        Cluster cluster, string what, CancellationToken cancellationToken)
+    {
+        if (what.Split('/') is not [var type, { Length: > 0 } name]) return (what, null);
+        var resource = await cluster.ResourceAsync(type, cancellationToken);
+        if (resource.Kind == Pod.Resource.Kind) return (name, null);
+        var owner = await cluster.Client.GetAsync(new(resource, cluster.Namespace, name), cancellationToken);
+        if (resource.Kind == CronJob.Resource.Kind) owner = await NewestRunOf(cluster, owner, cancellationToken);
+        else if (resource.Kind == WorkflowRun.Resource.Kind) owner = await StepOf(cluster, owner, cancellationToken);
+        var pods = await PodsOf(cluster, owner, cancellationToken);
+        if (pods.Count == 0)
+        {
+            throw new CommandException($"{ObjectLabel.Of(owner)} has no pods yet; see why with: controlplane "
+                + $"describe {ObjectLabel.Of(owner)}");
+        }
+
+        if (owner.Resource.Kind == Job.Resource.Kind && owner.As<Job>().IsFailed
+            && FailedContainer.Among([.. pods.Select(pod => pod.As<Pod>())]) is { } failed)
+        {
+            return (failed.Pod.Metadata.Name, failed.Container);
+        }
+
+        return (pods.OrderByDescending(pod => pod.As<Pod>().Status.Phase == "Running")
+            .ThenByDescending(pod => pod.As<Pod>().Metadata.CreationTimestamp).First().Name, null);
+    }
+
+    // Returns the Job of a failed step, or else of a running one, or else of the one that started last.
+    private static Task<ResourceObject> StepOf(Cluster cluster, ResourceObject run, CancellationToken cancellationToken)
+    {
+        var step = run.As<WorkflowRun>().Status.Steps.Where(one => one is { Job: not null, StartTime: not null })
+            .OrderBy(one => (one.Phase == "Failed", one.Phase == "Running", one.StartTime)).LastOrDefault()
+            ?? throw new CommandException($"{ObjectLabel.Of(run)} has not started a step yet; see why with: "
+                + $"controlplane describe {ObjectLabel.Of(run)}");
+        return cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, step.Job!), cancellationToken);
+    }
+
+    private static async Task<ResourceObject> NewestRunOf(
+        Cluster cluster, ResourceObject cronJob, CancellationToken cancellationToken)
+    {
+        var jobs = (await cluster.Client.ListAsync(Job.Resource, new(cluster.Namespace), cancellationToken)).Items;
+        return jobs.Where(job => job.As<Job>().Metadata.ControllerRef?.Uid == cronJob.Uid)
+            .MaxBy(job => job.As<Job>().Metadata.CreationTimestamp)
+            ?? throw new CommandException(
+                $"{ObjectLabel.Of(cronJob)} has not run yet; its schedule is {cronJob.As<CronJob>().Spec.Schedule}");
+    }
+
+    private static async Task<IReadOnlyList<ResourceObject>> PodsOf(
+        Cluster cluster, ResourceObject owner, CancellationToken cancellationToken)
+    {
+        // Every workload kind has its pod selector in spec.selector.
+        var labels = owner.ToDocument()["spec"]?["selector"]?["matchLabels"] as JsonObject
+            ?? throw new CommandException($"{ObjectLabel.Of(owner)} does not select pods; specify a pod name instead");
+        var selector = string.Join(',', labels.Select(label => $"{label.Key}={label.Value}"));
+        return (await cluster.Client.ListAsync(
+            Pod.Resource, new(cluster.Namespace, selector), cancellationToken)).Items;
+    }
+
+    private static async Task<Stream> OpenAsync(
+        Cluster cluster, string pod, LogQuery query, Terminal terminal, CancellationToken cancellationToken)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                return await cluster.Logs.OpenAsync(cluster.Namespace, pod, query, cancellationToken);
+            }
+            catch (ApiException early) when (query.Follow && early.Status is { Code: 400 }
+                && early.Status.Message.Contains("waiting to start", StringComparison.Ordinal)
+                && TimeProvider.System.GetElapsedTime(started) < StartTimeout)
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(500), cancellationToken);
+            }
+        }
+    }
+}

@@ -1,0 +1,66 @@
+using System.CommandLine;
+using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
+using ControlPlane.Server.Applying;
+
+namespace ControlPlane.Commands.Scheduling;
+
+/// <summary><c>controlplane plan</c>.</summary>
+internal static class PlanCommand
+{
+    public static Command Create(Terminal terminal)
+    {
+        var files = new Option<string[]>("--filename", "-f")
+        {
+            Description = "Manifest file or directory, or - for standard input",
+            HelpName = "FILE|DIR",
+            Required = true,
+        };
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: text)",
+            HelpName = "FORMAT",
+        };
+        output.AcceptOnlyFromAmong("json");
+        var command = new CommandWithExamples("plan",
+            "Show where a manifest's pods would run, which pods they would preempt, and which would stay pending.", """
+            controlplane plan -f web.yaml
+            controlplane plan -f manifests/ -o json
+            """)
+        {
+            files, output,
+        };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var manifests = await Manifests.ReadAsync(parsed.GetValue(files)!, terminal.In, cancellationToken);
+            using var cluster = options.Connect(parsed, terminal);
+            var plans = await ProgressIndicator.ShowAsync(
+                terminal, "running the scheduler", PlanAsync(cluster, manifests, cancellationToken));
+            terminal.Out.Write(parsed.GetValue(output) == "json"
+                ? PlanFormatter.ToJson(plans).ToJsonString(new() { WriteIndented = true }) + "\n"
+                : PlanFormatter.Of(plans));
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static async Task<List<ObjectPlan>> PlanAsync(
+        Cluster cluster, IReadOnlyList<ManifestItem> manifests, CancellationToken cancellationToken)
+    {
+        await using var dryRun = new DryRun(cluster.Client, cluster.Discovery.ServedAsync, cluster.Namespace)
+        {
+            IsNamespaceFixed = cluster.HasExplicitNamespace,
+        };
+        var admitted = new List<ResourceObject>();
+        foreach (var manifest in Manifests.Ordered(manifests))
+        {
+            // Admission fills in the defaults.
+            if (await dryRun.ApplyAsync(manifest, cancellationToken) is { } applied) admitted.Add(applied.Object);
+        }
+
+        // The pods would repeat the warnings for their templates.
+        cluster.Warnings.IsMuted = true;
+        return await ManifestPlanner.PlanAsync(cluster.Client, dryRun, admitted, cancellationToken);
+    }
+}

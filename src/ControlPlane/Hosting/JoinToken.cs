@@ -1,0 +1,72 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Hosting;
+
+/// <summary>
+/// A token of the form <c>fingerprint.secret</c>. The fingerprint verifies the cluster before the secret is sent
+/// (ADR 6).
+/// </summary>
+internal sealed record JoinToken(string Fingerprint, string Secret)
+{
+    private static readonly TimeSpan FetchTimeout = TimeSpan.FromSeconds(10);
+
+    /// <exception cref="CommandException">The string is not a join token.</exception>
+    public static JoinToken Parse(string text)
+    {
+        var dot = text.IndexOf('.');
+        if (dot == 64 && text.Length == 97 && text[65..].All(char.IsAsciiHexDigitLower))
+        {
+            throw new CommandException("this join token has the old, non-expiring format, which servers no longer "
+                + "accept. Upgrade the servers, create a new token with `controlplane token create`, and start the "
+                + "agent with it on its old data directory: it keeps its node and pods");
+        }
+
+        return dot == 64 && text.Length > 65 && text[..64].All(char.IsAsciiHexDigitLower)
+            ? new(text[..64], text[65..])
+            : throw new CommandException("this is not a join token; create one with `controlplane token create`");
+    }
+
+    /// <summary>Fetches and verifies the cluster's CA, and returns a client configuration that trusts it.</summary>
+    /// <param name="servers">One or more comma-separated URLs.</param>
+    /// <exception cref="ServerUnreachableException">No server is reachable yet.</exception>
+    /// <exception cref="CommandException">The servers belong to another cluster.</exception>
+    public async Task<ClientConfig> DiscoverAsync(string servers, CancellationToken cancellationToken)
+    {
+        var config = ClientConfig.ForToken(servers, Secret);
+        using var handler = new SocketsHttpHandler
+        {
+            // The connection is untrusted. The CA that it returns is checked against the fingerprint.
+            SslOptions = ClientTls.AcceptingAnyServer(),
+            ConnectTimeout = FetchTimeout,
+        };
+        using var http = new HttpClient(handler) { Timeout = FetchTimeout };
+        var problems = new List<string>();
+        var hasResponse = false;
+        foreach (var server in config.Servers)
+        {
+            try
+            {
+                var pem = await http.GetStringAsync(new Uri(server, "/cacerts"), cancellationToken);
+                var authorities = new X509Certificate2Collection();
+                authorities.ImportFromPem(pem);
+                var matching = authorities.FirstOrDefault(
+                    authority => Convert.ToHexStringLower(SHA256.HashData(authority.RawData)) == Fingerprint);
+                if (matching is not null) return ClientConfig.ForToken(servers, Secret, [matching]);
+                hasResponse = true;
+                problems.Add($"{server} belongs to a different cluster than the token");
+            }
+            catch (Exception exception) when (exception is HttpRequestException or CryptographicException
+                || (exception is TaskCanceledException && !cancellationToken.IsCancellationRequested))
+            {
+                problems.Add($"{server}: {exception.Message}");
+            }
+        }
+
+        var message = $"cannot join: {string.Join("; ", problems)}";
+        throw hasResponse ? new CommandException(message) : new ServerUnreachableException(message, wasSent: false);
+    }
+}
