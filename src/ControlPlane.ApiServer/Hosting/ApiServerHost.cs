@@ -28,6 +28,7 @@ using ControlPlane.ApiServer.Sessions;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.ApiServer.Usage;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -145,6 +146,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         var metrics = new MetricsPage("ControlPlane.Wal", "ControlPlane.Controllers");
         var pipeline = await preparing;
         metrics.AddPipeline(pipeline);
+        metrics.AddTaskFailures(TaskSupervisor.FailureCounts);
         try
         {
             // Assigned once the server is listening; only requests read it.

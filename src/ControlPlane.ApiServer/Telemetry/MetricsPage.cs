@@ -50,10 +50,16 @@ public sealed partial class MetricsPage : IDisposable
     public void Add(string name, string help, Func<double?> read, bool isCounter = false) =>
         Observe(name, help, () => read() is { } value ? [new Measurement<double>(value)] : [], isCounter, Unlabeled);
 
-    /// <summary>Adds a gauge with one label, which is read at each scrape.</summary>
-    public void Add(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
-        Observe(name, help, () => read().Select(
-            series => new Measurement<double>(series.Value, new KeyValuePair<string, object?>(label, series.Label))));
+    /// <summary>Adds a metric with one label, which is read at each scrape.</summary>
+    public void Add(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read,
+        bool isCounter = false) =>
+        Observe(name, help, () => read().Select(series =>
+            new Measurement<double>(series.Value, new KeyValuePair<string, object?>(label, series.Label))), isCounter);
+
+    /// <summary>Adds the failure counts of a process's background tasks.</summary>
+    internal void AddTaskFailures(IReadOnlyDictionary<string, long> counts) => Add(
+        "controlplane_task_failures_total", "Unexpected failures of background tasks.", "task",
+        () => counts.Select(task => (task.Key, (double)task.Value)), isCounter: true);
 
     public async Task ServeAsync(HttpContext http)
     {

@@ -45,6 +45,7 @@ public sealed class PluginTemplateTests
         Assert.Equal(
             [
                 "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.dll",
+                "ControlPlane.Platform.dll",
                 "ControlPlane.Plugin.dll", "ControlPlane.Scheduler.dll", "SharpYaml.dll", "YamlDotNet.dll",
             ],
             Directory.GetFiles(Path.Combine(directory, "lib", "net10.0"), "*.dll").Select(Path.GetFileName).Order());

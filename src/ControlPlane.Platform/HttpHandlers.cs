@@ -1,0 +1,44 @@
+using System.Net.Security;
+
+namespace ControlPlane.Platform;
+
+/// <summary>Whether requests honor <c>HTTPS_PROXY</c> and the related variables.</summary>
+internal enum ProxyPolicy
+{
+    /// <summary>For pods, peers and local sockets.</summary>
+    Direct,
+
+    /// <summary>For servers that may be outside the host's network.</summary>
+    FromEnvironment,
+}
+
+/// <summary>Creates every HTTP client handler.</summary>
+internal static class HttpHandlers
+{
+    /// <summary>Returns a handler that stores no cookies and follows no redirects.</summary>
+    /// <param name="trust">From <c>ClientTls</c>, or with a chain policy from <c>Trust</c>.</param>
+    /// <param name="configure">Sets timeouts, pooling and the like.</param>
+    public static SocketsHttpHandler Create(
+        SslClientAuthenticationOptions trust, ProxyPolicy proxy, Action<SocketsHttpHandler>? configure = null)
+    {
+        // By default, a TLS handshake downloads from any URL in the peer's certificate.
+        if (trust.CertificateChainPolicy is not { DisableCertificateDownloads: true })
+        {
+            throw new ArgumentException("set a chain policy that disables certificate downloads", nameof(trust));
+        }
+
+        var handler = new SocketsHttpHandler
+        {
+            SslOptions = trust,
+            UseProxy = proxy == ProxyPolicy.FromEnvironment,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+        };
+        configure?.Invoke(handler);
+        return handler;
+    }
+
+    /// <summary>Returns the policy for servers that a user has configured. A proxy cannot reach our loopback.</summary>
+    public static ProxyPolicy ProxyFor(params IEnumerable<Uri> servers) =>
+        servers.All(server => server.IsLoopback) ? ProxyPolicy.Direct : ProxyPolicy.FromEnvironment;
+}
