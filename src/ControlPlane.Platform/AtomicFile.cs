@@ -33,7 +33,7 @@ internal static partial class AtomicFile
     /// Creates or replaces a file in an existing directory. A symbolic link is replaced, not followed. A crash can
     /// leave a file named <c>*.new</c> next to it.
     /// </summary>
-    /// <param name="mode">Applies from the file's creation, less the umask.</param>
+    /// <param name="mode">The umask does not apply. The file never has a wider mode.</param>
     public static void Write(string path, ReadOnlySpan<byte> content, UnixFileMode mode, Durability durability)
     {
         // Unique, for concurrent writers, and independent of the target's name, which may have the maximum length.
@@ -44,6 +44,7 @@ internal static partial class AtomicFile
         try
         {
             using (file) file.Write(content);
+            if (mode != OwnerOnly && !OperatingSystem.IsWindows()) File.SetUnixFileMode(temporary, mode);
             Publish(temporary, path, durability);
         }
         catch

@@ -35,7 +35,7 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
     /// <summary>For fault injection: supervisors created in this async flow call it at each start of a task.</summary>
     public static AsyncLocal<Action<string>?> BeforeStart { get; } = new();
 
-    /// <summary>Canceled when disposal begins.</summary>
+    /// <summary>Canceled when the tasks must stop.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
     /// <summary>
@@ -111,8 +111,13 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
             _loggedAt[key] = time.GetTimestamp();
         }
 
-        logger.LogError(error, "task {Task} failed{Item}; retrying", name, item is null ? "" : $" for {item}");
+        // An I/O error, typically a full disk, is no bug. Warnings are logged without a stack trace.
+        logger.Log(error is IOException or UnauthorizedAccessException ? LogLevel.Warning : LogLevel.Error,
+            error, "task {Task} failed{Item}", name, item is null ? "" : $" for {item}");
     }
+
+    /// <summary>Cancels the tasks without waiting for them, so a task may call it.</summary>
+    public Task CancelAsync() => _stopping.CancelAsync();
 
     /// <summary>Cancels the tasks and waits for them. Does not throw their failures, and may be repeated.</summary>
     public async ValueTask DisposeAsync()
@@ -120,16 +125,16 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
         await _stopping.CancelAsync();
 
         // A task may have started another one in the meantime.
-        while (FindRunning() is { } running) await running;
+        while (FindRunning() is [_, ..] running) await Task.WhenAll(running);
     }
 
     private static void Count(string name) => Failures.AddOrUpdate(name, 1, (_, count) => count + 1);
 
     private bool IsShutdown(Exception error) => error is OperationCanceledException && Stopping.IsCancellationRequested;
 
-    private Task? FindRunning()
+    private List<Task> FindRunning()
     {
-        lock (_gate) return _tasks.Find(task => !task.IsCompleted);
+        lock (_gate) return _tasks.FindAll(task => !task.IsCompleted);
     }
 
     private void Track(string name, Task task)
@@ -137,7 +142,7 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
         Failures.TryAdd(name, 0);
         lock (_gate)
         {
-            _tasks.RemoveAll(tracked => tracked.IsCompleted);
+            if (_tasks.Count == _tasks.Capacity) _tasks.RemoveAll(tracked => tracked.IsCompleted);
             _tasks.Add(task);
         }
     }

@@ -8,6 +8,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.PluginHosting;
@@ -29,26 +30,22 @@ internal sealed class PluginInstance
     private readonly PluginHostOptions _options;
     private readonly ControllerContext _context;
     private readonly PluginLog _log;
-    private readonly CancellationTokenSource _stop = new();
-    private readonly Task _running;
-    private readonly Task _reporting;
+    private readonly TaskSupervisor _tasks;
     private volatile PluginState? _state;
 
     public PluginInstance(PluginArchive archive, PluginHostOptions options, ControllerContext context)
     {
         (_archive, _options, _context) = (archive, options, context);
         _log = new(context.Client, archive.Name, context.Time);
-        _running = Task.Run(() => RunAsync(_stop.Token));
-        _reporting = ReportAsync(_stop.Token);
+        _tasks = new(context.Logger, context.Time);
+        _tasks.Run("plugin-process", stopping => Task.Run(() => RunAsync(stopping)));
+        _tasks.Run("plugin-reports", ReportAsync);
     }
 
     /// <summary>Stops the process and deletes its files.</summary>
     public async Task StopAsync()
     {
-        await _stop.CancelAsync();
-        await _running;
-        await _reporting;
-        _stop.Dispose();
+        await _tasks.DisposeAsync();
         using var timeout = new CancellationTokenSource(ReportInterval, _context.Time);
         await TryAsync("log", () => _log.FlushAsync(timeout.Token));
     }

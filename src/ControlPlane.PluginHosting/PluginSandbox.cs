@@ -4,6 +4,7 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
+using ControlPlane.Platform;
 
 namespace ControlPlane.PluginHosting;
 
@@ -117,10 +118,8 @@ internal sealed class PluginSandbox : IAsyncDisposable
     public string Write(string name, string content)
     {
         var path = Path.Combine(Root, name);
-        File.WriteAllText($"{path}.new", content);
         // The mode of the directory keeps other users out.
-        File.SetUnixFileMode($"{path}.new", UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.OtherRead);
-        File.Move($"{path}.new", path, overwrite: true);
+        AtomicFile.Write(path, content, AtomicFile.OwnerOnly | UnixFileMode.OtherRead, Durability.ProcessCrash);
         return path;
     }
 

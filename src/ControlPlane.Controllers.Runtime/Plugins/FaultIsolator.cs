@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json;
 using ControlPlane.Api.Control;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
@@ -212,8 +213,8 @@ public sealed class FaultIsolator : IDisposable
         try
         {
             var saved = new SavedFaults(_codeVersion, [.. _faults.Values]);
-            File.WriteAllBytes($"{_path}.new", JsonSerializer.SerializeToUtf8Bytes(saved));
-            File.Move($"{_path}.new", _path, overwrite: true);
+            var bytes = JsonSerializer.SerializeToUtf8Bytes(saved);
+            AtomicFile.Write(_path, bytes, AtomicFile.OwnerOnly, Durability.ProcessCrash);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
