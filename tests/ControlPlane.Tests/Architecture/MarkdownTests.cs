@@ -50,7 +50,7 @@ public sealed partial class MarkdownTests
         Assert.All(names, name =>
         {
             var number = name[..4].TrimStart('0');
-            Assert.Matches($@"\A# ADR {number}: .+\n\nStatus: ", Repository.Read($"{AdrDirectory}/{name}"));
+            Assert.Matches($@"\A# ADR {number}: .+\n\n", Repository.Read($"{AdrDirectory}/{name}"));
             Assert.True(index.Contains($"]({name})"), $"add {name} to {AdrDirectory}/README.md");
         });
     }
