@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Yarp.ReverseProxy.Forwarder;
@@ -21,25 +22,24 @@ internal sealed class Http2Forwarder : IDisposable
     private readonly ServiceProvider _services =
         new ServiceCollection().AddLogging().AddHttpForwarder().BuildServiceProvider();
 
-    private readonly HttpMessageInvoker _client = new(new SocketsHttpHandler
+    private readonly HttpMessageInvoker _client =
+        new(HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct, Configure));
+
+    private static void Configure(SocketsHttpHandler handler)
     {
-        UseProxy = false,
-        UseCookies = false,
-        AllowAutoRedirect = false,
-        ActivityHeadersPropagator = null,
-        EnableMultipleHttp2Connections = true,
-        MaxResponseHeadersLength = ProxyLimits.HeadersSizeMaxBytes / 1024,
-        RequestHeaderEncodingSelector = (_, _) => Encoding.Latin1,
-        ResponseHeaderEncodingSelector = (_, _) => Encoding.Latin1,
-        SslOptions = ClientTls.TrustingSystemRoots(),
+        handler.ActivityHeadersPropagator = null;
+        handler.EnableMultipleHttp2Connections = true;
+        handler.MaxResponseHeadersLength = ProxyLimits.HeadersSizeMaxBytes / 1024;
+        handler.RequestHeaderEncodingSelector = (_, _) => Encoding.Latin1;
+        handler.ResponseHeaderEncodingSelector = (_, _) => Encoding.Latin1;
 
         // Unlike ConnectTimeout, this reports a timeout as a connection error.
-        ConnectCallback = async (connection, cancellationToken) =>
+        handler.ConnectCallback = async (connection, cancellationToken) =>
         {
             var target = new IPEndPoint(IPAddress.Parse(connection.DnsEndPoint.Host), connection.DnsEndPoint.Port);
             return new NetworkStream(await UpstreamConnection.ConnectAsync(target, cancellationToken), true);
-        },
-    });
+        };
+    }
 
     /// <returns>The error if the pod gave no response, in which case none has been sent. Otherwise null.</returns>
     public async Task<Exception?> SendAsync(HttpContext context, ProxiedRequest request, IPEndPoint endpoint)

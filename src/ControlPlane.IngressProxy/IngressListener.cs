@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using ControlPlane.Client;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -12,7 +12,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.IngressProxy;
 
@@ -115,14 +115,12 @@ internal sealed class IngressListener(
 
     private WebApplication Build(SharedListener transport)
     {
-        var builder = WebApplication.CreateEmptyBuilder(new() { ContentRootPath = "/" });
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
+        var builder = WebServers.CreateBuilder(NullLoggerFactory.Instance, Timeout.InfiniteTimeSpan, kestrel =>
         {
             ProxyLimits.Apply(kestrel);
             kestrel.Listen(transport.EndPoint, Configure);
         });
         builder.Services.RemoveAll<IConnectionListenerFactory>().AddSingleton<IConnectionListenerFactory>(transport);
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
         var server = builder.Build();
         server.Run(context => context.Features.Get<Http1Client>()?.HandleAsync(context, handler) ?? handler(context));
         return server;

@@ -17,7 +17,6 @@ internal static class ProxyLimits
     /// <summary>Replaces Kestrel's defaults, which suit an application and not a proxy.</summary>
     public static void Apply(KestrelServerOptions kestrel)
     {
-        kestrel.AddServerHeader = false;
 
         // An absolute request target overrides the Host header (RFC 9112, 3.2.2).
         kestrel.AllowHostHeaderOverride = true;

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -28,11 +29,11 @@ internal sealed class SharedListener(Socket socket, TimeProvider time) : IConnec
 
     public EndPoint EndPoint { get; } = socket.LocalEndPoint!;
 
-    /// <summary>Opens a listening socket, with the options of <see cref="Client.PortGuard"/>'s trial.</summary>
+    /// <summary>Opens a listening socket, with the options of <see cref="PortGuard"/>'s trial.</summary>
     /// <exception cref="SocketException">The address cannot be used.</exception>
     public static Socket Listen(IPEndPoint address)
     {
-        var socket = Client.PortGuard.Bind(address, SocketType.Stream);
+        var socket = PortGuard.Bind(address, SocketType.Stream);
         try
         {
             socket.Listen(Backlog);

@@ -50,13 +50,21 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
     /// Runs a task that cannot be started twice. If it throws or returns before disposal, <see cref="WhenFailed"/>
     /// faults, and the owner must stop the process.
     /// </summary>
-    public void RunCritical(string name, Func<CancellationToken, Task> work) => Track(name, EscalateAsync(name, work));
+    public void RunCritical(string name, Func<CancellationToken, Task> work) =>
+        Track(name, EscalateAsync(name, work, mayReturn: false));
 
-    /// <summary>Runs a round at each interval, first after one interval. Rounds never overlap.</summary>
+    /// <summary>Like <see cref="RunCritical"/>, for a startup step that returns when it is done.</summary>
+    public void RunOnce(string name, Func<CancellationToken, Task> work) =>
+        Track(name, EscalateAsync(name, work, mayReturn: true));
+
+    /// <summary>Repeats a round, and waits for the interval before each one.</summary>
     public void Every(string name, TimeSpan interval, Func<CancellationToken, Task> round) => Run(name, async token =>
     {
-        using var timer = new PeriodicTimer(interval, time);
-        while (await timer.WaitForNextTickAsync(token)) await round(token);
+        while (true)
+        {
+            await Task.Delay(interval, time, token);
+            await round(token);
+        }
     });
 
     /// <inheritdoc cref="Every(string, TimeSpan, Func{CancellationToken, Task})"/>
@@ -160,10 +168,10 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
         }
     }
 
-    private async Task EscalateAsync(string name, Func<CancellationToken, Task> work)
+    private async Task EscalateAsync(string name, Func<CancellationToken, Task> work, bool mayReturn)
     {
         var error = await AttemptAsync(name, work);
-        if (error is null && Stopping.IsCancellationRequested) return;
+        if (error is null && (mayReturn || Stopping.IsCancellationRequested)) return;
         Count(name);
         logger.LogCritical(error, "task {Task} failed; stopping", name);
         _failed.TrySetException(new CriticalTaskException(name, error));

@@ -15,6 +15,7 @@ using ControlPlane.Commands.Objects;
 using ControlPlane.Commands.Scheduling;
 using ControlPlane.Deploy;
 using ControlPlane.Doctor;
+using ControlPlane.Platform;
 using ControlPlane.Plugins;
 using ControlPlane.Server.Messages;
 using ControlPlane.TraceReplay;
@@ -128,7 +129,8 @@ internal static class CommandTree
             return ExitCode.Failed;
         }
         catch (Exception failure) when (failure is CommandException or KubeConfigException or TraceException
-            or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException)
+            or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException
+            or CriticalTaskException)
         {
             terminal.Error.WriteLine($"error: {failure.Message}");
             return ExitCode.Failed;

@@ -126,6 +126,8 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
     public void Interrupt() => Signal(2);
 
+    public void Quit() => Signal(3);
+
     public void Terminate() => Signal(15);
 
     public void Pause() => Signal(19);

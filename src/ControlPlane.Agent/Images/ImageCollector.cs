@@ -9,44 +9,22 @@ namespace ControlPlane.Agent.Images;
 /// <param name="referenceFiles">See <see cref="ImageStore.TryUse"/>.</param>
 /// <param name="freeFraction">Returns the free fraction of the image file system, from 0 to 1.</param>
 internal sealed class ImageCollector(
-    ImageStore store, Func<IEnumerable<string>> referenceFiles, Func<double> freeFraction,
-    TimeProvider time, ILogger logger)
+    ImageStore store, Func<IEnumerable<string>> referenceFiles, Func<double> freeFraction, ILogger logger)
 {
     // The kubelet's defaults. DiskPressure is reported later, at 10% free.
     private const double FreeMin = 0.15;
     private const double FreeTarget = 0.20;
 
-    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
-
-    /// <summary>Runs until canceled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(Interval, time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken)) Collect();
-        }
-        catch (OperationCanceledException)
-        {
-            // Shutting down.
-        }
-    }
+    public static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     /// <summary>Runs one garbage collection pass.</summary>
     public void Collect()
     {
-        try
+        store.RecordUses(referenceFiles());
+        if (freeFraction() >= FreeMin) return;
+        while (freeFraction() < FreeTarget && store.PruneOldest(referenceFiles()) is { } removed)
         {
-            store.RecordUses(referenceFiles());
-            if (freeFraction() >= FreeMin) return;
-            while (freeFraction() < FreeTarget && store.PruneOldest(referenceFiles()) is { } removed)
-            {
-                logger.LogInformation("disk space is low: removed unused image {Image}", removed);
-            }
-        }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
-        {
-            logger.LogWarning("image garbage collection failed: {Reason}", failure.Message);
+            logger.LogInformation("disk space is low: removed unused image {Image}", removed);
         }
     }
 }

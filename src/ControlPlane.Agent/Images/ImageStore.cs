@@ -7,6 +7,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Images;
 using ControlPlane.Images.Layers;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Images;
 
@@ -300,9 +301,8 @@ internal sealed class ImageStore(string data, TimeProvider time)
             slots[index].Content = null;
         }
 
-        var file = FileOf(image.Name);
-        File.WriteAllBytes(file + ".new", JsonSerializer.SerializeToUtf8Bytes(image, ImageJson.Default.StoredImage));
-        File.Move(file + ".new", file, overwrite: true);
+        AtomicFile.Write(FileOf(image.Name), JsonSerializer.SerializeToUtf8Bytes(image, ImageJson.Default.StoredImage),
+            AtomicFile.WorldReadable, Durability.PowerLoss);
         RecordUse(image.Name);
         return true;
     }

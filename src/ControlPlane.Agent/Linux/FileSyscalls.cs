@@ -60,16 +60,6 @@ internal static unsafe partial class FileSyscalls
     public static int Open(string path, int flags, int mode = 0) =>
         Result(OpenPath(path, flags | Native.OpenCloseOnExec, mode));
 
-    /// <summary>Syncs a file's content or a directory's entries to disk.</summary>
-    /// <exception cref="IOException">The path cannot be opened or synced.</exception>
-    public static void Sync(string path)
-    {
-        var descriptor = Open(path, flags: 0);
-        if (descriptor < 0) throw new IOException($"cannot sync {path}: {Marshal.GetPInvokeErrorMessage(-descriptor)}");
-        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
-        RandomAccess.FlushToDisk(handle);
-    }
-
     /// <summary>Returns the owner, group and mode of an open file, or null if <c>statx</c> fails.</summary>
     public static (long User, long Group, int Mode)? OwnerOf(int descriptor)
     {

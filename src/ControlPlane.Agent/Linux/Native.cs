@@ -11,7 +11,6 @@ internal static partial class Native
     public const int SigTerm = 15;
 
     public const int ErrNoSuchFile = 2;
-    public const int ErrNoSuchProcess = 3;
     public const int ErrAccess = 13;
 
     public const short SpawnSetSignalDefault = 0x04;

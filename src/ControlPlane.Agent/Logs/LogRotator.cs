@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Logs;
 
@@ -8,8 +9,12 @@ namespace ControlPlane.Agent.Logs;
 /// output is dropped by punching a hole at the start of the file, which frees disk space but preserves all offsets. The
 /// writer never has to reopen the log or depend on the agent, no output is lost, and readers' offsets stay valid.
 /// </summary>
-internal sealed class LogRotator
+/// <param name="tasks">Receives the failures, which affect only one log and one poll.</param>
+/// <param name="sizeMaxBytes">The maximum log size, accurate to <see cref="DropSizeBytes"/>.</param>
+internal sealed class LogRotator(TaskSupervisor tasks, TimeProvider time, long sizeMaxBytes)
 {
+    public const string TaskName = "log-rotation";
+
     /// <summary>
     /// The granularity at which output is dropped. The length of the <c>.floor</c> file is the number of dropped
     /// chunks, which a crash cannot tear.
@@ -17,15 +22,6 @@ internal sealed class LogRotator
     public const int DropSizeBytes = 1 << 20;
 
     private readonly ConcurrentDictionary<string, TrackedLog> _logs = new();
-    private readonly TimeProvider _time;
-    private readonly long _sizeMaxBytes;
-
-    /// <param name="sizeMaxBytes">The maximum log size, accurate to <see cref="DropSizeBytes"/>.</param>
-    public LogRotator(TimeProvider time, long sizeMaxBytes)
-    {
-        _time = time;
-        _sizeMaxBytes = sizeMaxBytes;
-    }
 
     /// <summary>Starts tracking a log.</summary>
     public void Add(string stem) => _logs[stem] = new(stem);
@@ -33,14 +29,13 @@ internal sealed class LogRotator
     /// <summary>Indexes the remaining bytes of a log and stops tracking it.</summary>
     public void Remove(string stem)
     {
-        if (_logs.TryRemove(stem, out var tracked)) Poll(tracked);
+        if (_logs.TryRemove(stem, out var tracked)) PollEach([tracked]);
     }
 
     /// <summary>Polls every log once.</summary>
-    public void PollAll()
-    {
-        foreach (var tracked in _logs.Values) Poll(tracked);
-    }
+    public void PollAll() => PollEach(_logs.Values);
+
+    private void PollEach(IEnumerable<TrackedLog> logs) => tasks.ForEach(TaskName, logs, log => log.Stem, Poll);
 
     private void Poll(TrackedLog tracked)
     {
@@ -48,32 +43,41 @@ internal sealed class LogRotator
         {
             var log = new FileInfo(tracked.Stem + ".log");
             if (!log.Exists) return;
-            var index = tracked.Stem + ".idx";
-            if (tracked.Length < 0)
+            try
             {
-                tracked.Length = File.Exists(index) ? LogTimeline.LastLength(File.ReadAllBytes(index)) : 0;
+                Index(tracked, log.Length);
             }
-
-            if (log.Length > tracked.Length)
+            finally
             {
-                tracked.Length = log.Length;
-                Span<byte> record = stackalloc byte[LogTimeline.RecordSizeBytes];
-                LogTimeline.Write(record, _time.GetUtcNow(), log.Length);
-                using var file = new FileStream(
-                    index, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
-                file.Write(record);
+                // On a full disk the index cannot grow, and this frees space.
+                EnforceLimit(tracked, log.Length);
             }
-
-            EnforceLimit(tracked);
         }
     }
 
-    private void EnforceLimit(TrackedLog tracked)
+    private void Index(TrackedLog tracked, long length)
     {
-        if (tracked.Length <= _sizeMaxBytes || tracked.CannotBeBounded) return;
+        var index = tracked.Stem + ".idx";
+        if (tracked.Length < 0)
+        {
+            tracked.Length = File.Exists(index) ? LogTimeline.LastLength(File.ReadAllBytes(index)) : 0;
+        }
+
+        if (length <= tracked.Length) return;
+        Span<byte> record = stackalloc byte[LogTimeline.RecordSizeBytes];
+        LogTimeline.Write(record, time.GetUtcNow(), length);
+        using var file = new FileStream(
+            index, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        file.Write(record);
+        tracked.Length = length;
+    }
+
+    private void EnforceLimit(TrackedLog tracked, long length)
+    {
+        if (length <= sizeMaxBytes || tracked.CannotBeBounded) return;
         var floorPath = tracked.Stem + ".floor";
         var dropped = File.Exists(floorPath) ? new FileInfo(floorPath).Length : 0;
-        var wanted = (tracked.Length - _sizeMaxBytes + DropSizeBytes - 1) / DropSizeBytes;
+        var wanted = (length - sizeMaxBytes + DropSizeBytes - 1) / DropSizeBytes;
         if (wanted <= dropped) return;
 
         // Raise the floor first, so that a reader never returns the zeros of the hole as output.

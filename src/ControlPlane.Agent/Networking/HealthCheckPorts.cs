@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking;
 

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Control;
-using ControlPlane.Client;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking;
 

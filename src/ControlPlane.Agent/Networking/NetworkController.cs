@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
@@ -61,25 +62,24 @@ internal sealed class NetworkController(
         }
     }
 
-    /// <summary>Runs until canceled.</summary>
-    public Task RunAsync(CancellationToken cancellationToken)
+    /// <summary>Starts the sync loops. When they stop, rules and routes stay for the pods that keep running.</summary>
+    public void Start(TaskSupervisor tasks)
     {
         var events = new EventRecorder(client, time, logger, network.NodeName);
         NetworkWarnings WarningsOf(string component) => new(events, component, network.NodeName);
-        return Task.WhenAll(
-            events.RunAsync(cancellationToken),
-            SyncFirewallLoopAsync(cancellationToken),
-            new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger)
-                .RunAsync(cancellationToken),
-            new PolicyWatcher(client, network.Policies, network.Budgets, WarningsOf("network-policy"), time, logger)
-                .RunAsync(cancellationToken),
-            SyncLoopAsync(network.WhenUsed, group => WatchServices(group, WarningsOf("service-proxy")), "services",
-                cancellationToken),
-            SyncLoopAsync(network.WhenRouted, group =>
-            {
-                var nodes = group.Watch(CompactQuery.Nodes);
-                return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), cancellationToken));
-            }, "pods on other nodes", cancellationToken));
+        tasks.Run("network-events", events.RunAsync);
+        tasks.Run("firewall-sync", SyncFirewallLoopAsync);
+        tasks.Run("load-balancers",
+            new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger).RunAsync);
+        tasks.Run("network-policies", new PolicyWatcher(
+            client, network.Policies, network.Budgets, WarningsOf("network-policy"), time, logger).RunAsync);
+        tasks.Run("service-rules", stopping => SyncLoopAsync(
+            network.WhenUsed, group => WatchServices(group, WarningsOf("service-proxy")), "services", stopping));
+        tasks.Run("node-routes", stopping => SyncLoopAsync(network.WhenRouted, group =>
+        {
+            var nodes = group.Watch(CompactQuery.Nodes);
+            return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), stopping));
+        }, "pods on other nodes", stopping));
     }
 
     private (Informer[], Func<Task>) WatchServices(InformerGroup group, NetworkWarnings warnings)
@@ -124,41 +124,27 @@ internal sealed class NetworkController(
         CancellationToken cancellationToken)
     {
         await using var group = new InformerGroup(client, time, random);
-        try
+        await needed.WaitAsync(cancellationToken);
+        var (required, apply) = watch(group);
+        foreach (var informer in required) await informer.WhenSynced(cancellationToken);
+        group.Signal();
+        for (var isApplied = true; ;)
         {
-            await needed.WaitAsync(cancellationToken);
-            var (required, apply) = watch(group);
-            foreach (var informer in required) await informer.WhenSynced(cancellationToken);
-            group.Signal();
-            for (var isApplied = true; ;)
-            {
-                await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);
-                isApplied = await TryApplyAsync(apply, subject);
-                await Task.Delay(DebounceInterval, time, cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down. Rules and routes stay in place for the pods that keep running.
+            await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);
+            isApplied = await TryApplyAsync(apply, subject);
+            await Task.Delay(DebounceInterval, time, cancellationToken);
         }
     }
 
     private async Task SyncFirewallLoopAsync(CancellationToken cancellationToken)
     {
-        try
+        await network.WhenUsed.WaitAsync(cancellationToken);
+        using var timer = new PeriodicTimer(FirewallInterval, time);
+        do
         {
-            await network.WhenUsed.WaitAsync(cancellationToken);
-            using var timer = new PeriodicTimer(FirewallInterval, time);
-            do
-            {
-                network.SyncFirewall();
-            }
-            while (await timer.WaitForNextTickAsync(cancellationToken));
+            network.SyncFirewall();
         }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down.
-        }
+        while (await timer.WaitForNextTickAsync(cancellationToken));
     }
 
     /// <returns>False if a retry can help.</returns>

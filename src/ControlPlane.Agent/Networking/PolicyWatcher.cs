@@ -30,42 +30,35 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
                 if (error is ApiException { Status.Code: 403 }) enforcer.StopWaiting();
             },
         };
-        try
+        await enforcer.WhenNeeded.WaitAsync(cancellationToken);
+        var (switches, policies) = (group.Watch(ClusterFeature.Key), group.Watch(NetworkPolicyView.Resource));
+        await group.WhenSynced(cancellationToken);
+        Informer? pods = null, namespaces = null;
+        while (true)
         {
-            await enforcer.WhenNeeded.WaitAsync(cancellationToken);
-            var (switches, policies) = (group.Watch(ClusterFeature.Key), group.Watch(NetworkPolicyView.Resource));
-            await group.WhenSynced(cancellationToken);
-            Informer? pods = null, namespaces = null;
-            while (true)
+            budgets.SetFeatures(switches.Views<ConfigMap>());
+            var isActive = policies.Cache.Count > 0
+                && switches.Views<ConfigMap>().Exists(ClusterFeature.NetworkPolicy.IsEnabledIn);
+            if (isActive && pods is null)
             {
-                budgets.SetFeatures(switches.Views<ConfigMap>());
-                var isActive = policies.Cache.Count > 0
-                    && switches.Views<ConfigMap>().Exists(ClusterFeature.NetworkPolicy.IsEnabledIn);
-                if (isActive && pods is null)
-                {
-                    pods = group.Watch(CompactQuery.PolicyPeers,
-                        change => RelevantPartOf(change.Old) != RelevantPartOf(change.New));
-                    namespaces = group.Watch(Namespace.Resource);
-                    await group.WhenSynced(cancellationToken);
-                }
-                else if (!isActive && pods is not null)
-                {
-                    await group.StopAsync(pods);
-                    await group.StopAsync(namespaces!);
-                    pods = namespaces = null;
-                }
-
-                var started = time.GetTimestamp();
-                var isApplied = TryApply(() => !isActive ? PolicyInputs.Empty : new(policies.Views<NetworkPolicyView>(),
-                    [.. pods!.Views<Pod>().Select(PolicyInputs.Trim).OfType<Pod>()], namespaces!.Views<Namespace>()));
-                var pause = time.GetElapsedTime(started) * PauseFactor;
-                await Task.Delay(pause < RetryInterval ? pause : RetryInterval, time, cancellationToken);
-                await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);
+                pods = group.Watch(CompactQuery.PolicyPeers,
+                    change => RelevantPartOf(change.Old) != RelevantPartOf(change.New));
+                namespaces = group.Watch(Namespace.Resource);
+                await group.WhenSynced(cancellationToken);
             }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down. The rules stay in place for the pods that keep running.
+            else if (!isActive && pods is not null)
+            {
+                await group.StopAsync(pods);
+                await group.StopAsync(namespaces!);
+                pods = namespaces = null;
+            }
+
+            var started = time.GetTimestamp();
+            var isApplied = TryApply(() => !isActive ? PolicyInputs.Empty : new(policies.Views<NetworkPolicyView>(),
+                [.. pods!.Views<Pod>().Select(PolicyInputs.Trim).OfType<Pod>()], namespaces!.Views<Namespace>()));
+            var pause = time.GetElapsedTime(started) * PauseFactor;
+            await Task.Delay(pause < RetryInterval ? pause : RetryInterval, time, cancellationToken);
+            await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);
         }
     }
 

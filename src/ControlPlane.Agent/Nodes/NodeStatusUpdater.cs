@@ -10,6 +10,7 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;
@@ -35,12 +36,11 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
     private readonly Func<NodePressure> _pressure;
     private readonly Action<Node> _onNodeRead;
     private readonly NodeOwnership _ownership;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskSupervisor _tasks;
     private readonly TaskCompletionSource _accepted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<Node> _withoutRange = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile RenewalSchedule _schedule;
-    private Task[] _workers = [];
     private int _registeredCount;
 
     /// <param name="pressure">Called at every renewal.</param>
@@ -55,6 +55,7 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
         _pressure = pressure;
         _onNodeRead = onNodeRead;
         _schedule = new(options.GracePeriod);
+        _tasks = new(options.Logger, time);
         _ownership = new(client, time, options.Logger);
     }
 
@@ -70,8 +71,15 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
     public void Start()
     {
         var workers = Math.Min(_nodes.Count, WorkersMax);
-        _workers = [.. Enumerable.Range(0, workers)
-            .Select(worker => Task.Run(() => RunWorkerAsync(worker, workers, _stopping.Token))), RequestRangeAsync()];
+        foreach (var worker in Enumerable.Range(0, workers))
+        {
+            var mine = _nodes.Where((_, index) => index % workers == worker).ToList();
+            var unregistered = new Queue<ManagedNode>(mine);
+            _tasks.Run("node-leases",
+                stopping => Task.Run(() => RunWorkerAsync(mine, unregistered, (double)worker / workers, stopping)));
+        }
+
+        _tasks.Run("pod-cidr-request", RequestRangeAsync);
     }
 
     /// <summary>Sets the node grace period that a server announced. Leases are renewed four times per period.</summary>
@@ -95,45 +103,34 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
         }
     }
 
-    public async ValueTask DisposeAsync()
+    public ValueTask DisposeAsync() => _tasks.DisposeAsync();
+
+    private async Task RequestRangeAsync(CancellationToken cancellationToken)
     {
-        await _stopping.CancelAsync();
-        await Task.WhenAll(_workers);
-        _stopping.Dispose();
+        var node = await _withoutRange.Task.WaitAsync(cancellationToken);
+        _onNodeRead(await new PodCidrRequester(_client, _time, _options.Logger).RequestAsync(node, cancellationToken));
     }
 
-    private async Task RequestRangeAsync()
+    /// <param name="unregistered">Outlives a restart of the worker, so that no node is counted twice.</param>
+    private async Task RunWorkerAsync(
+        List<ManagedNode> nodes, Queue<ManagedNode> unregistered, double offset, CancellationToken cancellationToken)
     {
         try
         {
-            var node = await _withoutRange.Task.WaitAsync(_stopping.Token);
-            _onNodeRead(
-                await new PodCidrRequester(_client, _time, _options.Logger).RequestAsync(node, _stopping.Token));
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // Shutting down.
-        }
-    }
+            while (unregistered.TryPeek(out var managed))
+            {
+                await RegisterAsync(managed, cancellationToken);
+                unregistered.Dequeue();
+            }
 
-    private async Task RunWorkerAsync(int worker, int workers, CancellationToken cancellationToken)
-    {
-        var mine = _nodes.Where((_, index) => index % workers == worker).ToList();
-        try
-        {
-            foreach (var managed in mine) await RegisterAsync(managed, cancellationToken);
-            while (true) await RenewOnScheduleAsync(mine, (double)worker / workers, _schedule, cancellationToken);
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down. The Nodes remain, and the control plane notices when their Leases expire.
+            while (true) await RenewOnScheduleAsync(nodes, offset, _schedule, cancellationToken);
         }
         catch (NodeNameTakenException taken)
         {
             // One taken name aborts the registration of all nodes.
             if (!_accepted.TrySetException(taken)) _options.Logger.LogError("{Reason}", taken.Message);
             _registered.TrySetException(taken);
-            await _stopping.CancelAsync();
+            await _tasks.CancelAsync();
         }
     }
 

@@ -7,6 +7,7 @@ using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
@@ -36,8 +37,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     private readonly SessionHandler _sessions;
     private readonly IUsageMeter _meter;
     private readonly Action<AgentSettings> _onSettings;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
+    private readonly TaskSupervisor _tasks;
 
     public AgentStreamConnection(Uri address, StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs,
         SessionHandler sessions, IUsageMeter meter, Action<AgentSettings> onSettings)
@@ -49,15 +49,11 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         _settings = settings;
         _nodes = nodes;
         _logs = logs;
-        _running = Task.Run(() => RunAsync(_stopping.Token));
+        _tasks = new(settings.Logger, settings.Time);
+        _tasks.Run("agent-stream", stopping => Task.Run(() => RunAsync(stopping)));
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public ValueTask DisposeAsync() => _tasks.DisposeAsync();
 
     private async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -98,22 +94,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                         _address.Authority, exception.Message);
                 }
             }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
 
-            failures++;
-            try
-            {
-                await Task.Delay(
-                    Backoff.Connections.After(failures, _settings.Random.NextDouble()), _settings.Time,
-                    cancellationToken);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
+            var delay = Backoff.Connections.After(++failures, _settings.Random.NextDouble());
+            await Task.Delay(delay, _settings.Time, cancellationToken);
         }
     }
 
@@ -151,8 +134,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         try
         {
             using var socket = await (_settings.ConnectAsync
-                ?? AgentStreams.ConnectAnonymouslyAsync)(address, _stopping.Token);
-            await _sessions.ServeAsync(socket, _stopping.Token);
+                ?? AgentStreams.ConnectAnonymouslyAsync)(address, _tasks.Stopping);
+            await _sessions.ServeAsync(socket, _tasks.Stopping);
         }
         catch (Exception exception) when (exception is WebSocketException or OperationCanceledException or IOException
             or JsonException)
@@ -166,7 +149,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     private sealed class Session(WebSocket socket, LogHandler logs, IUsageMeter meter, Action<AgentSettings> onSettings,
         Func<string, Task> serveSession, AgentStatusReader status) : IAsyncDisposable
     {
-        private readonly SemaphoreSlim _sending = new(1, 1);
+        private readonly MessageSocket _socket = new(socket, MessageSizeMaxBytes);
         private readonly CancellationTokenSource _ending = new();
         private readonly ConcurrentDictionary<int, Request> _requests = new();
         private Task? _heartbeatLoop;
@@ -174,8 +157,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> heartbeat,
             Action<BeatAnswer> onHeartbeatAck, CancellationToken cancellationToken)
         {
-            var buffer = new ArrayBufferWriter<byte>();
-            while (await ReceiveAsync(buffer, cancellationToken) is { } message)
+            while (await _socket.ReceiveAsync(cancellationToken) is var (_, bytes)
+                && JsonSerializer.Deserialize(bytes.Span, AgentStreamJson.Default.AgentStreamMessage) is { } message)
             {
                 if (message.Settings is { } settings)
                 {
@@ -197,19 +180,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             }
         }
 
-        public async Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken)
-        {
-            var bytes = JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage);
-            await _sending.WaitAsync(cancellationToken);
-            try
-            {
-                await socket.SendAsync(bytes, WebSocketMessageType.Text, endOfMessage: true, cancellationToken);
-            }
-            finally
-            {
-                _sending.Release();
-            }
-        }
+        public Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken) => _socket.SendAsync(
+            JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage),
+            WebSocketMessageType.Text, cancellationToken, cancellationToken);
 
         public async ValueTask DisposeAsync()
         {
@@ -218,29 +191,6 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             if (_heartbeatLoop is not null) await _heartbeatLoop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var request in _requests.Values) await request.Serving;
             _ending.Dispose();
-            _sending.Dispose();
-        }
-
-        /// <summary>Returns the next message, or null if the server closed the stream.</summary>
-        private async Task<AgentStreamMessage?> ReceiveAsync(
-            ArrayBufferWriter<byte> buffer, CancellationToken cancellationToken)
-        {
-            buffer.ResetWrittenCount();
-            while (true)
-            {
-                var part = await socket.ReceiveAsync(buffer.GetMemory(1024), cancellationToken);
-                if (part.MessageType == WebSocketMessageType.Close) return null;
-                buffer.Advance(part.Count);
-                if (part.EndOfMessage)
-                {
-                    return JsonSerializer.Deserialize(buffer.WrittenSpan, AgentStreamJson.Default.AgentStreamMessage);
-                }
-
-                if (buffer.WrittenCount >= MessageSizeMaxBytes)
-                {
-                    throw new WebSocketException($"a message of more than {MessageSizeMaxBytes} bytes");
-                }
-            }
         }
 
         /// <param name="operation">Describes the operation in an error response.</param>
@@ -307,17 +257,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             {
                 BinaryPrimitives.WriteInt32LittleEndian(frame, id);
                 chunk.CopyTo(frame.AsMemory(sizeof(int)));
-                await _sending.WaitAsync(cancellationToken);
-                try
-                {
-                    // Do not use the request's token: canceling mid-frame would abort the stream for all requests.
-                    await socket.SendAsync(frame.AsMemory(0, chunk.Length + sizeof(int)),
-                        WebSocketMessageType.Binary, endOfMessage: true, _ending.Token);
-                }
-                finally
-                {
-                    _sending.Release();
-                }
+                // Canceling the request mid-frame would abort the stream for all requests.
+                await _socket.SendAsync(frame.AsMemory(0, chunk.Length + sizeof(int)),
+                    WebSocketMessageType.Binary, cancellationToken, _ending.Token);
             }
             finally
             {

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Streams;
 
@@ -22,9 +23,8 @@ internal sealed class AgentStreams : IAsyncDisposable
     private readonly IUsageMeter _meter;
     private readonly Action<TimeSpan> _onGracePeriod;
     private readonly ConcurrentDictionary<Uri, TimeSpan> _gracePeriods = new();
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskSupervisor _tasks;
     private readonly Dictionary<Uri, AgentStreamConnection> _connections = [];
-    private Task _discovery = Task.CompletedTask;
 
     /// <param name="onGracePeriod">Called with the shortest node grace period that any server announced.</param>
     public AgentStreams(StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs, SessionHandler sessions,
@@ -36,33 +36,25 @@ internal sealed class AgentStreams : IAsyncDisposable
         _settings = settings;
         _nodes = nodes;
         _logs = logs;
+        _tasks = new(settings.Logger, settings.Time);
     }
 
-    public void Start() => _discovery = DiscoveryLoopAsync(_stopping.Token);
+    public void Start() => _tasks.Run("server-discovery", DiscoveryLoopAsync);
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _discovery;
+        await _tasks.DisposeAsync();
         foreach (var connection in _connections.Values) await connection.DisposeAsync();
-        _stopping.Dispose();
     }
 
     private async Task DiscoveryLoopAsync(CancellationToken cancellationToken)
     {
-        try
+        while (true)
         {
-            while (true)
-            {
-                await ConnectAsync();
-                if (await DiscoverAsync(cancellationToken) is { } listed) _settings.Servers.Set(listed);
-                await ConnectAsync();
-                await Task.Delay(_settings.DiscoveryInterval.Current, _settings.Time, cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down.
+            await ConnectAsync();
+            if (await DiscoverAsync(cancellationToken) is { } listed) _settings.Servers.Set(listed);
+            await ConnectAsync();
+            await Task.Delay(_settings.DiscoveryInterval.Current, _settings.Time, cancellationToken);
         }
     }
 

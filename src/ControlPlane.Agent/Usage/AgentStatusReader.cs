@@ -3,6 +3,7 @@ using ControlPlane.Agent.Networking;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Usage;
 
@@ -26,6 +27,7 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
             FailedPullCount = failedCount,
             PullSeconds = duration.TotalSeconds,
             Peers = peers,
+            TaskFailures = TaskSupervisor.FailureCounts,
         };
     }
 }

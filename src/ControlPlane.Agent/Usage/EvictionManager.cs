@@ -2,6 +2,7 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Usage;
@@ -13,30 +14,16 @@ namespace ControlPlane.Agent.Usage;
 /// <param name="data">The agent's data directory.</param>
 /// <param name="freeMinBytes">The eviction thresholds.</param>
 internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, string data,
-    (long Memory, long Disk) freeMinBytes, TimeProvider time, ILogger logger)
+    (long Memory, long Disk) freeMinBytes, TaskSupervisor tasks, ILogger logger)
 {
+    private const string TaskName = "eviction";
+
     // Evicting a pod with less excess usage would not help, since something else is filling the host.
     private const long ExcessMinBytes = 32 << 20;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until canceled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(Interval, time);
-        await using var stopping = cancellationToken.Register(timer.Dispose);
-        while (await timer.WaitForNextTickAsync(CancellationToken.None))
-        {
-            try
-            {
-                Check();
-            }
-            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
-            {
-                logger.LogWarning("cannot measure the memory and disk usage of pods: {Reason}", failure.Message);
-            }
-        }
-    }
+    public void Start() => tasks.Every(TaskName, Interval, Check);
 
     private void Check()
     {
@@ -57,10 +44,11 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, strin
     // Among pods that exceed their request, pick the lowest priority, then the largest excess.
     private void Evict(string resource, StopCause cause, Func<string, long> usedBytes)
     {
-        var (victim, excessBytes) = runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null })
-            .Select(actor => (Actor: actor, Bytes: usedBytes(actor.Uid)
-                - (PodTotals.Requests(actor.Pod.Spec).TryGetValue(resource, out var requested) ? requested.Value : 0)))
-            .Where(excess => excess.Bytes >= ExcessMinBytes)
+        var excesses = new List<(PodActor Actor, long Bytes)>();
+        var running = runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null });
+        tasks.ForEach(TaskName, running, actor => actor.Description, actor => excesses.Add((actor, usedBytes(actor.Uid)
+            - (PodTotals.Requests(actor.Pod.Spec).TryGetValue(resource, out var requested) ? requested.Value : 0))));
+        var (victim, excessBytes) = excesses.Where(excess => excess.Bytes >= ExcessMinBytes)
             .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0).ThenByDescending(excess => excess.Bytes)
             .FirstOrDefault();
         if (victim is null) return;

@@ -2,7 +2,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
-using Microsoft.Extensions.Logging;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Usage;
 
@@ -12,8 +12,9 @@ namespace ControlPlane.Agent.Usage;
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class StorageLimitMonitor(
-    PodRunner runner, IHostRuntime runtime, string data, TimeProvider time, ILogger logger)
+    PodRunner runner, IHostRuntime runtime, string data, TimeProvider time, TaskSupervisor tasks)
 {
+    private const string TaskName = "storage-limits";
     private const string Resource = "ephemeral-storage";
 
     // The pause after a round is at least this many times its duration: walking large directories is expensive.
@@ -21,44 +22,21 @@ internal sealed class StorageLimitMonitor(
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until canceled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    public void Start() => tasks.Run(TaskName, async stopping =>
     {
-        try
+        for (var pause = TimeSpan.Zero; ;)
         {
-            for (var pause = TimeSpan.Zero; ;)
+            await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, stopping);
+            var started = time.GetTimestamp();
+            var running = runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null });
+            await tasks.ForEachAsync(TaskName, running, actor => actor.Description, async actor =>
             {
-                await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
-                var started = time.GetTimestamp();
-                foreach (var actor in runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null }))
-                {
-                    await CheckAsync(actor, cancellationToken);
-                }
-
-                pause = time.GetElapsedTime(started) * PauseFactor;
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down.
-        }
-    }
-
-    private async Task CheckAsync(PodActor actor, CancellationToken cancellationToken)
-    {
-        try
-        {
-            if (await FindExcessAsync(actor, cancellationToken) is { } message)
-            {
+                if (await FindExcessAsync(actor, stopping) is not { } message) return;
                 runner.Evict(actor, StopCause.DiskShort, message);
-            }
+            });
+            pause = time.GetElapsedTime(started) * PauseFactor;
         }
-        catch (IOException failure)
-        {
-            logger.LogWarning("cannot measure the disk usage of pod {Namespace}/{Name}: {Reason}",
-                actor.Pod.Metadata.Namespace, actor.Pod.Metadata.Name, failure.Message);
-        }
-    }
+    });
 
     /// <returns>The eviction message, or null if the pod is within its limits.</returns>
     private async Task<string?> FindExcessAsync(PodActor actor, CancellationToken cancellationToken)

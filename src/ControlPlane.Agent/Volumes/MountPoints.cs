@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes;
 
@@ -118,7 +119,6 @@ internal sealed class MountPoints
             document[path] = new JsonArray([.. users.Select(user => (JsonNode?)user)]);
         }
 
-        File.WriteAllText(_path + ".new", document.ToJsonString());
-        File.Move(_path + ".new", _path, overwrite: true);
+        AtomicFile.Write(_path, document.ToJsonString(), AtomicFile.OwnerOnly, Durability.ProcessCrash);
     }
 }

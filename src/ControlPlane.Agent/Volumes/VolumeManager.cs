@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Volumes;
@@ -56,26 +57,22 @@ internal sealed class VolumeManager
         _volumes.OnChange(_ => _changes.Writer.TryWrite(true));
     }
 
-    public async Task RunAsync(CancellationToken cancellationToken)
+    public void Start(TaskSupervisor tasks)
     {
-        var watching = _volumes.RunAsync(cancellationToken);
-        try
-        {
-            await _volumes.WhenSynced(cancellationToken);
-            while (true)
-            {
-                var delay = await SyncAsync(cancellationToken);
-                await using var timer = delay is null ? null : _time.CreateTimer(
-                    _ => _changes.Writer.TryWrite(true), null, delay.Value, Timeout.InfiniteTimeSpan);
-                await _changes.Reader.ReadAsync(cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down. Pending deletions are handled after the restart.
-        }
+        tasks.RunCritical("volume-informer", _volumes.RunAsync);
+        tasks.Run("volume-sync", RunAsync);
+    }
 
-        await watching;
+    private async Task RunAsync(CancellationToken cancellationToken)
+    {
+        await _volumes.WhenSynced(cancellationToken);
+        while (true)
+        {
+            var delay = await SyncAsync(cancellationToken);
+            await using var timer = delay is null ? null : _time.CreateTimer(
+                _ => _changes.Writer.TryWrite(true), null, delay.Value, Timeout.InfiniteTimeSpan);
+            await _changes.Reader.ReadAsync(cancellationToken);
+        }
     }
 
     /// <returns>The time until the next pass if no volume changes, or null for none.</returns>

@@ -27,4 +27,7 @@ public sealed record AgentStatus
 
     /// <summary>Whether other nodes responded, by tunnel address. Null unless the request asked for a probe.</summary>
     public IReadOnlyDictionary<string, bool>? Peers { get; init; }
+
+    /// <summary>The failures of background tasks by name. Null from older agents.</summary>
+    public IReadOnlyDictionary<string, long>? TaskFailures { get; init; }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Net.WebSockets;
@@ -7,6 +6,7 @@ using System.Threading.Channels;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Agents;
 
@@ -19,7 +19,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     private const int MessageBytesMax = 1024 * 1024;
 
     private readonly ConcurrentDictionary<int, AgentResponse> _responses = new();
-    private readonly SemaphoreSlim _sending = new(1, 1);
+    private readonly MessageSocket _socket = new(socket, MessageBytesMax);
     private int _lastId;
 
     /// <summary>The nodes that the agent has announced. Only the reading task uses this.</summary>
@@ -31,18 +31,15 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         try
         {
             await SendAsync(new AgentStreamMessage { Settings = connections.Settings }, cancellationToken);
-            // Starts small, because most of a server's streams carry only heartbeats.
-            var buffer = new ArrayBufferWriter<byte>();
-            while (await ReadMessageAsync(buffer, cancellationToken) is { } type)
+            while (await _socket.ReceiveAsync(cancellationToken) is var (type, bytes))
             {
                 if (type == WebSocketMessageType.Text)
                 {
                     await HandleAsync(
-                        JsonSerializer.Deserialize(buffer.WrittenSpan, AgentStreamJson.Default.AgentStreamMessage),
+                        JsonSerializer.Deserialize(bytes.Span, AgentStreamJson.Default.AgentStreamMessage),
                         cancellationToken);
                 }
-                else await HandleBytesAsync(buffer.WrittenMemory, cancellationToken);
-                buffer.ResetWrittenCount();
+                else await HandleBytesAsync(bytes, cancellationToken);
             }
         }
         finally
@@ -93,20 +90,9 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         }
     }
 
-    private async Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken)
-    {
-        var bytes = JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage);
-        // A WebSocket allows only one concurrent send.
-        await _sending.WaitAsync(cancellationToken);
-        try
-        {
-            await socket.SendAsync(bytes, WebSocketMessageType.Text, endOfMessage: true, cancellationToken);
-        }
-        finally
-        {
-            _sending.Release();
-        }
-    }
+    private Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken) => _socket.SendAsync(
+        JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage),
+        WebSocketMessageType.Text, cancellationToken, cancellationToken);
 
     // Otherwise an agent could serve logs for another agent's pods, or send heartbeats for a dead node.
     private void RequireOwn(IReadOnlyList<string>? nodes)
@@ -149,23 +135,6 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         var id = BinaryPrimitives.ReadInt32LittleEndian(message.Span);
         // An unknown ID means that the reader has closed and the agent has not processed that yet.
         if (_responses.TryGetValue(id, out var log)) await log.AddAsync(message[4..].ToArray(), cancellationToken);
-    }
-
-    private async Task<WebSocketMessageType?> ReadMessageAsync(
-        ArrayBufferWriter<byte> buffer, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            var read = await socket.ReceiveAsync(buffer.GetMemory(1024), cancellationToken);
-            if (read.MessageType == WebSocketMessageType.Close) return null;
-            buffer.Advance(read.Count);
-            if (buffer.WrittenCount > MessageBytesMax)
-            {
-                throw new InvalidDataException($"a message of an agent is larger than {MessageBytesMax} bytes");
-            }
-
-            if (read.EndOfMessage) return read.MessageType;
-        }
     }
 
     /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>

@@ -35,11 +35,9 @@ internal sealed partial class AvailabilityMonitor(
 
     private TimeProvider Time => pipeline.Context.Time;
 
-    /// <summary>Runs until it is canceled, and then completes normally.</summary>
-    /// <param name="ready">Completes when the system namespaces exist.</param>
-    public async Task RunAsync(Task ready, CancellationToken stopping)
+    /// <summary>Runs until canceled. The system namespaces must exist.</summary>
+    public async Task RunAsync(CancellationToken stopping)
     {
-        await ready;
         while (!stopping.IsCancellationRequested)
         {
             if (configMap is not null) await TryAsync(() => configMap.EnsureAsync(stopping), stopping);

@@ -66,7 +66,9 @@ public sealed class RotatingFile(string path, long sizeBytesMax, int backupCount
         _file = null;
         var now = time.GetUtcNow().UtcDateTime;
         while (File.Exists(NameAt(now))) now = now.AddMilliseconds(1);
+#pragma warning disable RS0030 // Rotation must never replace a file.
         if (File.Exists(path)) File.Move(path, NameAt(now));
+#pragma warning restore RS0030
         var backups = Directory.GetFiles(Path.GetDirectoryName(path)!).Select(TimeOf).OfType<DateTime>();
         foreach (var (index, rotated) in backups.OrderDescending().Index())
         {

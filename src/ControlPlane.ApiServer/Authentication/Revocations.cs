@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Authentication;
@@ -56,29 +57,21 @@ public sealed class Revocations(IReplicatedStore store, CertificateTrust certifi
         return watcher;
     }
 
-    /// <summary>Notifies watchers until canceled.</summary>
-    internal async Task RunAsync(CancellationToken cancellationToken)
+    /// <summary>Starts to notify watchers.</summary>
+    internal void Start(TaskSupervisor tasks)
     {
-        try
+        const string Name = "revocations";
+        tasks.Run(Name, async stopping =>
         {
-            await _firstWatcher.Task.WaitAsync(cancellationToken);
+            await _firstWatcher.Task.WaitAsync(stopping);
             while (true)
             {
-                var (revision, count) = (store.Latest.Revision, 0);
-                foreach (var (watcher, _) in _watchers)
-                {
-                    Check(watcher);
-                    count++;
-                }
-
-                await Task.Delay(PauseMin + (PausePerWatcher * count), cancellationToken);
-                await store.WaitForChangeAsync(revision, cancellationToken);
+                var revision = store.Latest.Revision;
+                tasks.ForEach(Name, _watchers, _ => "a stream", watcher => Check(watcher.Key));
+                await Task.Delay(PauseMin + (PausePerWatcher * _watchers.Count), stopping);
+                await store.WaitForChangeAsync(revision, stopping);
             }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // The server is stopping, which closes all streams.
-        }
+        });
     }
 
     private static string? CertificateOf(Caller caller) =>

@@ -1,6 +1,7 @@
 using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Text;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Backends;
 
@@ -150,16 +151,10 @@ internal sealed class BackendClient(TimeProvider time)
 
         var tls = BackendTrust.OptionsOf(key.Backend);
         tls.ClientCertificateContext = key.Identity;
-        var handler = new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ConnectTimeout = TimeSpan.FromSeconds(30),
-            PooledConnectionLifetime = ConnectionLifetime,
-            RequestHeaderEncodingSelector = (_, _) => Encoding.UTF8,
-            SslOptions = tls,
-        };
+        var handler = HttpHandlers.Create(tls, ProxyPolicy.Direct);
+        handler.ConnectTimeout = TimeSpan.FromSeconds(30);
+        handler.PooledConnectionLifetime = ConnectionLifetime;
+        handler.RequestHeaderEncodingSelector = (_, _) => Encoding.UTF8;
         if (key.Backend.Service is { } service)
         {
             handler.ConnectCallback = async (_, cancellationToken) => Dialer is { } dial

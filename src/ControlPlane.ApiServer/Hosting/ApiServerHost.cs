@@ -44,12 +44,8 @@ public sealed class ApiServerHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
     private readonly ApiPipeline _pipeline;
-    private readonly CancellationTokenSource _stopping;
-    private readonly Task _bootstrap;
-    private readonly Task _endpoints;
-    private readonly Task _revocations;
-    private readonly Task _availability;
-    private readonly Task _imageSync;
+    private readonly TaskSupervisor _tasks;
+    private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ExecEndpoint _exec;
     private readonly Authenticator _authenticator;
     private bool _isStopped;
@@ -57,7 +53,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private ApiServerHost(
         WebApplication app,
         ApiPipeline pipeline,
-        CancellationTokenSource stopping,
+        TaskSupervisor tasks,
         Bootstrap bootstrap,
         IPodLogs logs,
         AgentSessions sessions,
@@ -68,22 +64,24 @@ public sealed class ApiServerHost : IAsyncDisposable
     {
         _app = app;
         _pipeline = pipeline;
-        _stopping = stopping;
-        _bootstrap = RunUntilStoppedAsync(bootstrap.RunAsync, stopping.Token);
-        _endpoints = RunUntilStoppedAsync(async token =>
-        {
-            await _bootstrap.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await bootstrap.MaintainEndpointsAsync(token);
-        }, stopping.Token);
-        _exec = new(sessions, stopping.Token);
+        _tasks = tasks;
+        _exec = new(sessions, tasks.Stopping);
         _authenticator = identities.Authenticator;
         Addresses = addresses;
         Client = new InProcessClient(pipeline);
         Logs = logs;
         (Tokens, Revocations, Oidc) = (identities.Issuer, identities.Revocations, identities.Oidc);
-        _revocations = Revocations.RunAsync(stopping.Token);
-        _availability = aggregator.Monitor.RunAsync(_bootstrap, stopping.Token);
-        (Images, _imageSync) = (images, images?.RunAsync(stopping.Token) ?? Task.CompletedTask);
+        Images = images;
+        tasks.RunCritical("watch-feeds", pipeline.Feeds.Completion.WaitAsync);
+        Revocations.Start(tasks);
+        images?.Start(tasks);
+        tasks.RunOnce("bootstrap", async stopping =>
+        {
+            await bootstrap.RunAsync(stopping);
+            tasks.Run("server-endpoints", bootstrap.MaintainEndpointsAsync);
+            tasks.Run("apiservice-availability", aggregator.Monitor.RunAsync);
+            _ready.SetResult();
+        });
     }
 
     /// <summary>The page at <c>/metrics</c>, to which the process can add its own.</summary>
@@ -127,7 +125,10 @@ public sealed class ApiServerHost : IAsyncDisposable
     public IPodLogs Logs { get; }
 
     /// <summary>Completes when the system namespaces, priority classes and server addresses are in the store.</summary>
-    public Task Ready => _bootstrap;
+    public Task Ready => Task.WhenAny(_ready.Task, WhenFailed).Unwrap();
+
+    /// <summary>Faults if the server cannot go on, in which case the process must exit.</summary>
+    public Task WhenFailed => _tasks.WhenFailed;
 
     internal BackendClient Backends => _pipeline.Context.Backends;
 
@@ -138,11 +139,11 @@ public sealed class ApiServerHost : IAsyncDisposable
     public static async Task<ApiServerHost> StartAsync(
         ApiServerOptions options, IReplicatedStore store, CancellationToken cancellationToken)
     {
-        var stopping = new CancellationTokenSource();
         var logging = options.Logging ?? NullLoggerFactory.Instance;
+        var tasks = new TaskSupervisor(logging.CreateLogger<ApiServerHost>(), options.Time);
         // Initializing the kinds and Kestrel takes about equally long, so do both in parallel.
         var preparing = Task.Run(() => PreparePipeline(options, store), cancellationToken);
-        var app = KestrelSetup.Build(options, preparing, logging, stopping.Token);
+        var app = KestrelSetup.Build(options, preparing, logging, tasks.Stopping);
         var metrics = new MetricsPage("ControlPlane.Wal", "ControlPlane.Controllers");
         var pipeline = await preparing;
         metrics.AddPipeline(pipeline);
@@ -156,20 +157,20 @@ public sealed class ApiServerHost : IAsyncDisposable
             var connections =
                 new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { OnHeartbeat = options.OnHeartbeat };
             metrics.Add("controlplane_connected_nodes", "Nodes with an agent stream.", () => connections.NodeCount);
-            var agents = new AgentStreamEndpoint(connections, stopping.Token);
+            var agents = new AgentStreamEndpoint(connections, tasks.Stopping);
             var logs = new AgentLogs(pipeline, connections);
-            var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
+            var sessions = new AgentSessions(pipeline, connections, options.Time, tasks.Stopping);
             var identities = new IdentityServices(
                 store, options.Tokens, options.Nodes, options.TokenKeys, options.ClientTrust,
                 options.Oidc is { } oidc ? new(oidc, options.Time, logging.CreateLogger("oidc")) : null, options.Time);
             var aggregator = new Aggregator(
-                pipeline, options.FrontProxy, options.AuthorityPem, logging.CreateLogger<Aggregator>(), stopping.Token);
+                pipeline, options.FrontProxy, options.AuthorityPem, logging.CreateLogger<Aggregator>(), tasks.Stopping);
             var images = options.Images is null ? null
-                : new ImageRegistry(options.Images, pipeline, logging.CreateLogger<ImageRegistry>(), stopping.Token);
+                : new ImageRegistry(options.Images, pipeline, logging.CreateLogger<ImageRegistry>(), tasks.Stopping);
             images?.AddTo(metrics);
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
-                identities, aggregator, metrics, images, stopping.Token);
+                identities, aggregator, metrics, images, tasks.Stopping);
             app.Use(new HeaderBudget().InvokeAsync);
             app.UseWebSockets(
                 new WebSocketOptions
@@ -198,7 +199,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             var addresses = bound.Select(address => new Uri(address)).ToList();
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
-                app, pipeline, stopping, bootstrap, logs, sessions, identities, aggregator, addresses, images)
+                app, pipeline, tasks, bootstrap, logs, sessions, identities, aggregator, addresses, images)
             { Metrics = metrics };
         }
         catch
@@ -207,7 +208,6 @@ public sealed class ApiServerHost : IAsyncDisposable
             await app.DisposeAsync();
             await pipeline.DisposeAsync();
             metrics.Dispose();
-            stopping.Dispose();
             throw;
         }
     }
@@ -271,12 +271,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     {
         if (_isStopped) return;
         _isStopped = true;
-        await _stopping.CancelAsync();
-        await _bootstrap;
-        await _endpoints;
-        await _revocations;
-        await _availability;
-        await _imageSync;
+        await _tasks.DisposeAsync();
         // A pooled connection to a pod is an open request of its agent, which would delay the drain.
         Backends.CloseConnections();
         await _app.StopAsync(cancellationToken);
@@ -285,7 +280,6 @@ public sealed class ApiServerHost : IAsyncDisposable
         await _pipeline.DisposeAsync();
         Oidc?.Dispose();
         Metrics.Dispose();
-        _stopping.Dispose();
     }
 
     public async ValueTask DisposeAsync() => await StopAsync(CancellationToken.None);
@@ -377,18 +371,5 @@ public sealed class ApiServerHost : IAsyncDisposable
             new RequestTelemetry(metrics, options.Registry),
             options.Audit,
             logging.CreateLogger<ApiMiddleware>());
-    }
-
-    private static async Task RunUntilStoppedAsync(Func<CancellationToken, Task> run, CancellationToken stopping)
-    {
-        try
-        {
-            await run(stopping);
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            // The next start completes whatever is left.
-            return;
-        }
     }
 }

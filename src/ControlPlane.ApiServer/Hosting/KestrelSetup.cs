@@ -3,6 +3,7 @@ using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Transport;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
@@ -12,7 +13,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;
@@ -36,28 +36,22 @@ internal static class KestrelSetup
     public static WebApplication Build(
         ApiServerOptions options, Task<ApiPipeline> pipeline, ILoggerFactory logging, CancellationToken stopping)
     {
-        // The empty builder reads no configuration files or environment variables and has no console logger, so only
-        // the options affect the server, and it starts quickly.
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         var buffers = new ConnectionBuffers();
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options, buffers));
+        var builder =
+            WebServers.CreateBuilder(logging, options.DrainTimeout, kestrel => Listen(kestrel, options, buffers));
         // Socket completions already run on the thread pool. With Kestrel's additional I/O queues, each watch flush
         // waits behind all queued requests, and watches lag by seconds under heavy write load.
         builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(buffers);
-        builder.Services.AddSingleton<IHostLifetime, NoSignals>();
-        builder.Services.AddSingleton(logging);
         builder.Services.AddRoutingCore();
         builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
         builder.Services.AddSignalR().AddMessagePackProtocol();
         builder.Services.AddSingleton<HubLifetimeManager<LiveHub>, LiveHubConnections>();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         return builder.Build();
     }
 
     private static void Listen(KestrelServerOptions kestrel, ApiServerOptions options, ConnectionBuffers buffers)
     {
-        kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = RequestBody.DrainedSizeMax;
         kestrel.Limits.MaxRequestHeadersTotalSize = HeadersSizeMaxBytes;
         kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;

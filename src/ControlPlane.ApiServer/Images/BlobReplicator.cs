@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Images;
@@ -205,14 +206,8 @@ internal sealed class BlobReplicator(
     // Short-lived, so that each operation uses the current certificates.
     private HttpClient NewClient(TimeSpan timeout)
     {
-        var handler = new SocketsHttpHandler
-        {
-            ConnectTimeout = ResponseTimeout,
-            PooledConnectionIdleTimeout = RunLifetime,
-            UseProxy = false,
-            AllowAutoRedirect = false,
-            SslOptions = options.PeerTls(),
-        };
+        var handler = HttpHandlers.Create(options.PeerTls(), ProxyPolicy.Direct);
+        (handler.ConnectTimeout, handler.PooledConnectionIdleTimeout) = (ResponseTimeout, RunLifetime);
         return new(handler) { Timeout = timeout };
     }
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Images;
 
@@ -66,7 +66,7 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
         lock (_files)
         {
             if (TryTouch(blob)) return false;
-            DurableFile.Publish(temporary, PathOf(blob));
+            AtomicFile.Publish(temporary, PathOf(blob), Durability.PowerLoss);
             return TryTouch(blob);
         }
     }
@@ -129,7 +129,7 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     private Dictionary<string, long> Recover()
     {
         if (Directory.Exists(_uploads)) Directory.Delete(_uploads, recursive: true);
-        DurableFile.CreateDirectory(_uploads);
+        AtomicFile.CreateDirectory(_uploads);
         return All().GroupBy(blob => blob.NamespaceUid, blob => SizeOf(blob) + FileOverheadBytes ?? 0)
             .ToDictionary(sizes => sizes.Key, sizes => sizes.Sum());
     }

@@ -1,9 +1,11 @@
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Telemetry;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
 using ControlPlane.Store.States;
@@ -88,28 +90,26 @@ public sealed class ImageRegistry
     internal void AddTo(MetricsPage metrics) => metrics.Add("controlplane_registry_missing_blobs",
         "Blobs of images that this server lacks.", () => Sync.ReportOn(_context.Store.Latest).Missing.Count);
 
-    /// <summary>Fetches missing blobs, verifies the others and collects garbage, until canceled.</summary>
-    internal async Task RunAsync(CancellationToken stopping)
+    /// <summary>Starts to fetch missing blobs, verify the others and collect garbage.</summary>
+    internal void Start(TaskSupervisor tasks)
     {
         var (time, maintained) = (_context.Time, _context.Time.GetTimestamp());
-        while (!stopping.IsCancellationRequested)
+        tasks.Every("registry-sync", PollInterval, async stopping =>
         {
             try
             {
-                await Task.Delay(PollInterval, time, stopping);
                 var isMaintenanceDue = time.GetElapsedTime(maintained) >= MaintenanceInterval;
                 if (isMaintenanceDue) maintained = time.GetTimestamp();
                 if (isMaintenanceDue || Sync.IsFetchDue) await Sync.FetchAllAsync(stopping);
-                if (!isMaintenanceDue || !_blobs.IsInUse) continue;
+                if (!isMaintenanceDue || !_blobs.IsInUse) return;
                 await CollectAsync(time.GetUtcNow(), stopping);
                 await Sync.ScrubAsync(time.GetUtcNow(), stopping);
             }
-            catch (Exception failure)
+            catch (Exception failure) when (failure is StoreUnavailableException or ApiException)
             {
-                if (stopping.IsCancellationRequested) return;
                 _logger.LogWarning("image GC or replication failed, and will be retried: {Reason}", failure.Message);
             }
-        }
+        });
     }
 
     internal async Task CollectAsync(DateTimeOffset now, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Images;
 
@@ -18,5 +19,6 @@ public sealed record ImageRegistryOptions(string Directory)
     public long FreeMinBytes { get; init; } = 1L << 30;
 
     /// <summary>Returns the current TLS settings, with the server certificate, for requests to other servers.</summary>
-    public Func<SslClientAuthenticationOptions> PeerTls { get; init; } = () => new();
+    public Func<SslClientAuthenticationOptions> PeerTls { get; init; } =
+        () => new() { CertificateChainPolicy = Trust.SystemRoots() };
 }

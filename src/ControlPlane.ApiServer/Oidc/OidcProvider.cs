@@ -6,6 +6,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.WebUtilities;
 using Microsoft.Extensions.Logging;
@@ -39,14 +40,9 @@ public sealed class OidcProvider : ITokenAuthenticator, IDisposable
 
         HttpClient NewClient(bool followsRedirects)
         {
-            var handler = new SocketsHttpHandler
-            {
-                SslOptions = new() { CertificateChainPolicy = policy },
-                UseProxy = !new Uri(options.Issuer).IsLoopback,
-                UseCookies = false,
-                AllowAutoRedirect = followsRedirects,
-                MaxAutomaticRedirections = 10,
-            };
+            var handler = HttpHandlers.Create(
+                new() { CertificateChainPolicy = policy }, HttpHandlers.ProxyFor(new Uri(options.Issuer)));
+            (handler.AllowAutoRedirect, handler.MaxAutomaticRedirections) = (followsRedirects, 10);
             return new(handler) { Timeout = TimeSpan.FromSeconds(10), MaxResponseContentBufferSize = ResponseBytesMax };
         }
     }

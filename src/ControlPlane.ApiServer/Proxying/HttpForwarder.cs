@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -12,6 +13,10 @@ namespace ControlPlane.ApiServer.Proxying;
 
 /// <summary>Forwards one HTTP request over an open connection and streams the response back, upgrades
 /// included.</summary>
+/// <remarks>
+/// YARP's forwarder would replace only the copying. Errors must be a Status, HTML bodies are rewritten, and the
+/// aggregator sends its requests itself. It would also load YARP into every server.
+/// </remarks>
 internal static class HttpForwarder
 {
     private static readonly FrozenSet<string> HopByHop = FrozenSet.Create(StringComparer.OrdinalIgnoreCase,
@@ -98,21 +103,13 @@ internal static class HttpForwarder
 
     private static SocketsHttpHandler HandlerOf(Stream connection)
     {
+        // As in Kubernetes, the backend's certificate is not verified: pods rarely have one for their address.
+        var handler = HttpHandlers.Create(new() { CertificateChainPolicy = Trust.Only([]) }, ProxyPolicy.Direct);
+        handler.SslOptions.RemoteCertificateValidationCallback = (_, _, _, _) => true;
         Stream? unused = connection;
-        return new()
-        {
-            ConnectCallback = (_, _) => ValueTask.FromResult(
-                Interlocked.Exchange(ref unused, null) ?? throw new IOException("the connection was closed")),
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            // As in Kubernetes, the backend's certificate is not verified: pods rarely have one for their address.
-            SslOptions = new()
-            {
-                CertificateChainPolicy = Trust.Only([]),
-                RemoteCertificateValidationCallback = (_, _, _, _) => true,
-            },
-        };
+        handler.ConnectCallback = (_, _) => ValueTask.FromResult(
+            Interlocked.Exchange(ref unused, null) ?? throw new IOException("the connection was closed"));
+        return handler;
     }
 
     /// <summary>Copies the client's request, without its credentials and hop-by-hop headers.</summary>

@@ -45,6 +45,7 @@ internal static class NodeMetrics
 
     private static void AddAgent(MetricsPage page, AgentStatus agent)
     {
+        if (agent.TaskFailures is { } failures) page.AddTaskFailures(failures);
         page.Add("process_resident_memory_bytes", "Resident memory.", () => agent.ResidentBytes);
         page.Add("process_cpu_seconds_total", "User and system CPU time.", () => agent.CpuSeconds, isCounter: true);
         page.Add("controlplane_time_seconds", "The Unix time.", () => agent.Time.ToUnixTimeMilliseconds() / 1000.0);

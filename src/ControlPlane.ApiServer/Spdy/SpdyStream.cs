@@ -52,10 +52,6 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
         Abort();
     }
 
-    /// <summary>Half-closes the stream; reading can continue.</summary>
-    public Task CompleteWritingAsync(CancellationToken cancellationToken) =>
-        connection.SendDataAsync(id, default, isLast: true, cancellationToken);
-
     internal async ValueTask AddAsync(byte[] part, CancellationToken cancellationToken)
     {
         if (_parts.Writer.TryWrite(part)) return;

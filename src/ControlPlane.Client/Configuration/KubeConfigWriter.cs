@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Configuration;
 
@@ -85,16 +86,7 @@ public static class KubeConfigWriter
     {
         var full = Path.GetFullPath(path);
         Directory.CreateDirectory(Path.GetDirectoryName(full)!);
-        var temporary = $"{full}.{Environment.ProcessId}.new";
-        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        using (var file = new FileStream(temporary, options))
-        {
-            file.Write(Encoding.UTF8.GetBytes(yaml));
-            file.Flush(flushToDisk: true);
-        }
-
-        File.Move(temporary, full, overwrite: true);
+        AtomicFile.Write(full, yaml, AtomicFile.OwnerOnly, Durability.PowerLoss);
     }
 
     private static string Base64(string pem) => Convert.ToBase64String(Encoding.UTF8.GetBytes(pem));

@@ -7,6 +7,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Configuration;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Http;
 
@@ -402,20 +403,18 @@ public sealed class ApiConnection : IDisposable
         (text is ['"', .., '"'] ? text[1..^1] : text).Replace("\\\"", "\"", StringComparison.Ordinal)
             .Replace(@"\\", @"\", StringComparison.Ordinal);
 
-    private static SocketsHttpHandler NewHandler(ClientConfig config, TimeSpan connectTimeout) => new()
+    private static SocketsHttpHandler NewHandler(ClientConfig config, TimeSpan connectTimeout)
     {
+        var handler = HttpHandlers.Create(ClientTls.Of(config), HttpHandlers.ProxyFor(config.Servers));
         // Long-lived watches can exhaust the stream limit of one HTTP/2 connection.
-        EnableMultipleHttp2Connections = true,
+        handler.EnableMultipleHttp2Connections = true;
         // A busy server processes window updates late, so the default 64 KiB window would stall watches.
-        InitialHttp2StreamWindowSize = 2 << 20,
-        ConnectTimeout = connectTimeout,
+        handler.InitialHttp2StreamWindowSize = 2 << 20;
+        handler.ConnectTimeout = connectTimeout;
         // Keep-alive pings detect a dead peer without waiting for the next write.
-        KeepAlivePingDelay = TimeSpan.FromSeconds(15),
-        KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
-        KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-        UseProxy = !config.Servers.All(server => server.IsLoopback),
-        AllowAutoRedirect = false,
-        UseCookies = false,
-        SslOptions = ClientTls.Of(config),
-    };
+        handler.KeepAlivePingDelay = TimeSpan.FromSeconds(15);
+        handler.KeepAlivePingTimeout = TimeSpan.FromSeconds(10);
+        handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
+        return handler;
+    }
 }

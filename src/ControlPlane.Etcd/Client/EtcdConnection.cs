@@ -1,5 +1,6 @@
 using System.Net.Security;
 using ControlPlane.Etcd.Protocol;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
@@ -23,15 +24,12 @@ internal sealed class EtcdConnection : IDisposable
     public EtcdConnection(Uri endpoint, EtcdCredentials? credentials, EtcdLogin? login = null)
     {
         Endpoint = endpoint;
-        var handler = new SocketsHttpHandler
-        {
-            ConnectTimeout = ConnectTimeout,
-            KeepAlivePingDelay = PingDelay,
-            KeepAlivePingTimeout = PingTimeout,
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            EnableMultipleHttp2Connections = true,
-            SslOptions = SslOptionsOf(credentials ?? new([], null)),
-        };
+        var handler = HttpHandlers.Create(SslOptionsOf(credentials ?? new([], null)), ProxyPolicy.FromEnvironment);
+        handler.ConnectTimeout = ConnectTimeout;
+        handler.KeepAlivePingDelay = PingDelay;
+        handler.KeepAlivePingTimeout = PingTimeout;
+        handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
+        handler.EnableMultipleHttp2Connections = true;
         _channel = GrpcChannel.ForAddress(endpoint, new GrpcChannelOptions
         {
             HttpHandler = handler,

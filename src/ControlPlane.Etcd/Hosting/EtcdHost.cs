@@ -3,6 +3,7 @@ using ControlPlane.Etcd.Leases;
 using ControlPlane.Etcd.Services;
 using ControlPlane.Etcd.Stores;
 using ControlPlane.Etcd.Watches;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;
@@ -14,8 +15,6 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Etcd.Hosting;
@@ -33,15 +32,13 @@ public sealed class EtcdHost : IAsyncDisposable
     private const int WindowBytes = 1 << 20;
 
     private readonly WebApplication _app;
-    private readonly WatchHub _hub;
-    private readonly LeaderMonitor _leader;
-    private readonly Task _publishing;
+    private readonly TaskSupervisor _tasks;
     private bool _isDisposed;
 
-    private EtcdHost(WebApplication app, WatchHub hub, LeaderMonitor leader, Uri url, Task publishing)
-    {
-        (_app, _hub, _leader, Url, _publishing) = (app, hub, leader, url, publishing);
-    }
+    private EtcdHost(WebApplication app, TaskSupervisor tasks, Uri url) => (_app, _tasks, Url) = (app, tasks, url);
+
+    /// <summary>Faults if watches no longer advance, in which case the process must exit.</summary>
+    public Task WhenFailed => _tasks.WhenFailed;
 
     /// <summary>The listening URL, with the actual port.</summary>
     public Uri Url { get; }
@@ -55,8 +52,9 @@ public sealed class EtcdHost : IAsyncDisposable
         CancellationToken cancellationToken)
     {
         var urls = new ClientUrls(store, options.HasSecurePeers ? "https" : "http", options.TimeProvider);
-        var hub = new WatchHub(store);
-        var leader = new LeaderMonitor(store, options.TimeProvider);
+        var tasks = new TaskSupervisor(options.Logger, options.TimeProvider);
+        var hub = new WatchHub(store, tasks);
+        var leader = new LeaderMonitor(store, tasks, options.TimeProvider);
         var app = Build(options, new ServedStore(store, operations), urls, hub, leader);
         try
         {
@@ -65,15 +63,14 @@ public sealed class EtcdHost : IAsyncDisposable
                 app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses;
             var url = addresses.Select(address => new Uri(address)).First(address => address.Port > 0);
             urls.Own = options.AdvertisedUrls ?? [url.GetLeftPart(UriPartial.Authority)];
-            return new EtcdHost(
-                app, hub, leader, url, options.PublishesUrls ? PublishAsync(urls, hub.Stopping) : Task.CompletedTask);
+            if (options.PublishesUrls) tasks.Run("etcd-client-urls", urls.PublishAsync);
+            return new EtcdHost(app, tasks, url);
         }
         catch
         {
             // Clean up after a failed start, such as a port in use.
             await app.DisposeAsync();
-            await hub.DisposeAsync();
-            await leader.DisposeAsync();
+            await tasks.DisposeAsync();
             throw;
         }
     }
@@ -83,38 +80,19 @@ public sealed class EtcdHost : IAsyncDisposable
     {
         if (_isDisposed) return;
         _isDisposed = true;
-        await _hub.DisposeAsync();
-        await _publishing;
+        await _tasks.DisposeAsync();
         await _app.StopAsync();
         await _app.DisposeAsync();
-        await _leader.DisposeAsync();
-    }
-
-    private static async Task PublishAsync(ClientUrls urls, CancellationToken stopping)
-    {
-        try
-        {
-            await urls.PublishAsync(stopping);
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            // Stopped before the cluster had a leader. The next start publishes the URLs.
-            return;
-        }
     }
 
     private static WebApplication Build(
         EtcdHostOptions options, ServedStore store, ClientUrls urls, WatchHub hub, LeaderMonitor leader)
     {
-        // The empty builder reads no configuration files or environment variables and adds no console logging, so only
-        // the options apply.
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         var port = new SharedPort(options.TimeProvider);
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options, port));
+        var builder = WebServers.CreateBuilder(
+            NullLoggerFactory.Instance, options.DrainTimeout, kestrel => Listen(kestrel, options, port));
         // Register this after Kestrel's socket transport, which is added only if no other factory exists.
         builder.Services.AddSingleton<IConnectionListenerFactory>(port);
-        builder.Services.AddSingleton<IHostLifetime, NoSignals>();
-        builder.Services.AddSingleton<ILoggerFactory>(NullLoggerFactory.Instance);
         builder.Services.AddRoutingCore();
         builder.Services.AddGrpc(grpc =>
         {
@@ -129,7 +107,6 @@ public sealed class EtcdHost : IAsyncDisposable
         builder.Services.AddSingleton<LeaseRenewals>();
         builder.Services.AddSingleton<KeyService>().AddSingleton<WatchService>().AddSingleton<LeaseService>();
         builder.Services.AddSingleton<ClusterService>().AddSingleton<MaintenanceService>().AddSingleton<AuthService>();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
 
         var app = builder.Build();
         var side = new EtcdHttpEndpoints(store, options.Metrics);
@@ -146,7 +123,6 @@ public sealed class EtcdHost : IAsyncDisposable
 
     private static void Listen(KestrelServerOptions kestrel, EtcdHostOptions options, SharedPort port)
     {
-        kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = null;
         // A watch can be idle for hours, and its client can be suspended for minutes. gRPC's own limits bound the
         // message size.

@@ -2,6 +2,8 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Etcd.Hosting;
 
@@ -40,6 +42,8 @@ public sealed record EtcdHostOptions
 
     /// <summary>Receives every call, on any thread. Optional.</summary>
     public Action<AuditedCall>? Audit { get; init; }
+
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 }

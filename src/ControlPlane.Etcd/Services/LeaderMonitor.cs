@@ -1,4 +1,5 @@
 using ControlPlane.Etcd.Errors;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Grpc.Core;
 
@@ -8,21 +9,19 @@ namespace ControlPlane.Etcd.Services;
 /// Closes streams that require a leader (metadata <c>hasleader: true</c>) after there has been none for a while, so
 /// that their clients fail over.
 /// </summary>
-internal sealed class LeaderMonitor : IAsyncDisposable
+internal sealed class LeaderMonitor
 {
     // An election takes up to a second. Disconnecting clients on every election would make it more disruptive.
     private static readonly TimeSpan NoLeaderTimeout = TimeSpan.FromSeconds(3);
 
-    private readonly CancellationTokenSource _stopping = new();
     private readonly IReplicatedStore _store;
     private readonly TimeProvider _time;
-    private readonly Task _monitoring;
     private volatile CancellationTokenSource _absence = new();
 
-    public LeaderMonitor(IReplicatedStore store, TimeProvider time)
+    public LeaderMonitor(IReplicatedStore store, TaskSupervisor tasks, TimeProvider time)
     {
         (_store, _time) = (store, time);
-        _monitoring = MonitorAsync(_stopping.Token);
+        tasks.RunCritical("etcd-leader-monitor", MonitorAsync);
     }
 
     /// <summary>
@@ -43,36 +42,21 @@ internal sealed class LeaderMonitor : IAsyncDisposable
         if (_absence.IsCancellationRequested && RequiresLeader(call)) throw EtcdErrors.Of(EtcdErrors.NoLeader);
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _monitoring;
-        _stopping.Dispose();
-        _absence.Dispose();
-    }
-
     private static bool RequiresLeader(ServerCallContext call) => call.RequestHeaders.GetValue("hasleader") == "true";
 
     private async Task MonitorAsync(CancellationToken stopping)
     {
-        try
+        var leadership = _store.Leadership;
+        while (true)
         {
-            var leadership = _store.Leadership;
-            while (true)
+            if (leadership.Leader is null && !await TryWaitForLeaderAsync(stopping))
             {
-                if (leadership.Leader is null && !await TryWaitForLeaderAsync(stopping))
-                {
-                    await _absence.CancelAsync();
-                    await WaitForLeaderAsync(stopping);
-                    _absence = new CancellationTokenSource();
-                }
-
-                leadership = await _store.WaitForLeadershipChangeAsync(leadership, stopping);
+                await _absence.CancelAsync();
+                await WaitForLeaderAsync(stopping);
+                _absence = new CancellationTokenSource();
             }
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            return;
+
+            leadership = await _store.WaitForLeadershipChangeAsync(leadership, stopping);
         }
     }
 

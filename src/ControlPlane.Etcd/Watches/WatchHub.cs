@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
@@ -9,12 +10,11 @@ namespace ControlPlane.Etcd.Watches;
 /// <summary>
 /// Reads each change once and dispatches it to the matching watches, which share the event's encoded bytes.
 /// </summary>
-internal sealed class WatchHub : IAsyncDisposable
+internal sealed class WatchHub
 {
     // The maximum number of changes per dispatch. A larger batch would make new watches wait longer for the lock.
     private const int ChangesPerStep = 1000;
 
-    private readonly CancellationTokenSource _stopping = new();
     private readonly IReplicatedStore _store;
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
@@ -22,15 +22,14 @@ internal sealed class WatchHub : IAsyncDisposable
     private readonly List<Watch> _found = [];
     private readonly Dictionary<Watch, List<SharedEvent>> _offers = [];
     private readonly HashSet<WatchStream> _touched = [];
-    private readonly Task _running;
     private Revision _through;
 
-    public WatchHub(IReplicatedStore store)
+    public WatchHub(IReplicatedStore store, TaskSupervisor tasks)
     {
         _store = store;
         _through = store.Latest.Revision;
-        Stopping = _stopping.Token;
-        _running = RunAsync(Stopping);
+        Stopping = tasks.Stopping;
+        tasks.RunCritical("etcd-watches", RunAsync);
     }
 
     public IReplicatedStore Store => _store;
@@ -72,34 +71,13 @@ internal sealed class WatchHub : IAsyncDisposable
         lock (_gate) _index.Remove(watch);
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
-
     private async Task RunAsync(CancellationToken stopping)
     {
-        try
+        while (true)
         {
-            while (true)
-            {
-                if (IsIdle()) await _hasWatches.WaitAsync(stopping);
-                await _store.WaitForChangeAsync(Through, stopping);
-                lock (_gate) Dispatch(_store.Latest);
-            }
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            return;
-        }
-        catch
-        {
-            // A bug. Close the streams, which would get no more events. The owner sees the exception when it disposes
-            // the hub.
-            await _stopping.CancelAsync();
-            throw;
+            if (IsIdle()) await _hasWatches.WaitAsync(stopping);
+            await _store.WaitForChangeAsync(Through, stopping);
+            lock (_gate) Dispatch(_store.Latest);
         }
     }
 

@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 
@@ -41,14 +42,9 @@ internal sealed class ClusterRegistryHandler(ApiConnection cluster) : Delegating
         HttpRequestMessage request, Uri url, CancellationToken cancellationToken)
     {
         // Not shared, so that each request uses the current CAs and client certificate. The response outlives it.
-        using var servers = new HttpMessageInvoker(new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            UseCookies = false,
-            UseProxy = !cluster.Config.Servers.All(server => server.IsLoopback),
-            ConnectTimeout = TimeSpan.FromSeconds(15),
-            SslOptions = ClientTls.Of(cluster.Config),
-        });
+        using var servers = new HttpMessageInvoker(HttpHandlers.Create(
+            ClientTls.Of(cluster.Config), HttpHandlers.ProxyFor(cluster.Config.Servers),
+            handler => handler.ConnectTimeout = TimeSpan.FromSeconds(15)));
         request.RequestUri = new(cluster.CurrentServer.AbsoluteUri.TrimEnd('/') + url.PathAndQuery);
         request.Headers.Authorization =
             cluster.Config.BearerToken?.Invoke() is { Length: > 0 } token ? new("Bearer", token) : null;

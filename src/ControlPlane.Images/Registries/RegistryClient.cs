@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 
@@ -12,13 +13,9 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
     /// <summary>The file that logins come from, for error messages. Null stands for a pod's pull secrets.</summary>
     public string? LoginFile { get; init; }
 
-    public static SocketsHttpHandler CreateHandler() => new()
-    {
-        AllowAutoRedirect = false,
-        UseCookies = false,
-        ConnectTimeout = TimeSpan.FromSeconds(15),
-        SslOptions = ClientTls.TrustingSystemRoots(),
-    };
+    public static SocketsHttpHandler CreateHandler() => HttpHandlers.Create(
+        ClientTls.TrustingSystemRoots(), ProxyPolicy.FromEnvironment,
+        handler => handler.ConnectTimeout = TimeSpan.FromSeconds(15));
 
     /// <summary>
     /// Returns a client of the image's repository for each endpoint of its registry, in the order to try them.

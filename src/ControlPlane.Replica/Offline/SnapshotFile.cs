@@ -1,4 +1,5 @@
 using System.Text;
+using ControlPlane.Platform;
 using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Snapshots;
 using ControlPlane.Store.States;
@@ -51,8 +52,7 @@ public static class SnapshotFile
     public static SnapshotReport VerifyAndRename(string path, string name)
     {
         var report = Inspect(path);
-        File.Move(path, name, overwrite: true);
-        new DiskDirectory(Path.GetDirectoryName(Path.GetFullPath(name))!).Sync();
+        AtomicFile.Publish(path, name, Durability.PowerLoss);
         return report;
     }
 

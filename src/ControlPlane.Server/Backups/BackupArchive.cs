@@ -2,7 +2,7 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text.RegularExpressions;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Server.Backups;
@@ -86,7 +86,7 @@ internal static partial class BackupArchive
 
             if (isPart) continue;
             if (await IsCorruptBlobAsync(entry.Name, path, stop)) File.Delete(path);
-            else DurableFile.Publish(path, Path.Combine(directory, entry.Name));
+            else AtomicFile.Publish(path, Path.Combine(directory, entry.Name), Durability.PowerLoss);
         }
 
         if (!File.Exists(Path.Combine(directory, Snapshot)) || !Directory.Exists(Path.Combine(directory, Pki)))

@@ -1,4 +1,4 @@
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -9,7 +9,7 @@ internal sealed class DirectoryStorage(string directory) : IBackupStorage
 
     public async Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
-        DurableFile.CreateDirectory(directory);
+        AtomicFile.CreateDirectory(directory);
 
         // Left by a server that crashed.
         foreach (var file in new DirectoryInfo(directory).GetFiles($"*{PartialSuffix}"))
@@ -21,7 +21,7 @@ internal sealed class DirectoryStorage(string directory) : IBackupStorage
         try
         {
             await using (var file = File.Create(partial)) await content.CopyToAsync(file, cancellationToken);
-            DurableFile.Publish(partial, Path.Combine(directory, name));
+            AtomicFile.Publish(partial, Path.Combine(directory, name), Durability.PowerLoss);
         }
         finally
         {

@@ -3,11 +3,11 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Etcd.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;
@@ -39,6 +39,7 @@ internal static class EtcdEndpoint
                     Listen = listen,
                     HasSecurePeers = true,
                     PublishesUrls = true,
+                    Logger = log.For("etcd"),
                     Metrics = api.Metrics.ServeAsync,
                     Audit = api.Audit is { } audit ? audit.LogEtcdCall : null,
                     Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Trust, IsAdministrator) : null,
@@ -47,8 +48,7 @@ internal static class EtcdEndpoint
                 api.Images?.Members ?? store,
                 cancellationToken);
         }
-        catch (IOException taken)
-            when (taken.InnerException is AddressInUseException || taken.Message.Contains("in use"))
+        catch (IOException taken) when (WebServers.IsPortInUse(taken))
         {
             throw new CommandException($"cannot serve the etcd API on {listen}: another process is using that "
                 + "port. Choose another --etcd-listen (port 0 is any free port), or stop that process.");

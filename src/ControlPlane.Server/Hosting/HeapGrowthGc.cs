@@ -25,29 +25,21 @@ internal static class HeapGrowthGc
         var requestedAfter = -1L;
         var (measuredAfter, liveBytes) = (-1L, 0L);
         using var timer = new PeriodicTimer(Interval);
-        try
+        while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
+            var (background, blocking) =
+                (GC.GetGCMemoryInfo(GCKind.Background), GC.GetGCMemoryInfo(GCKind.FullBlocking));
+            var last = background.Index > blocking.Index ? background : blocking;
+            var (heapBytes, logBytes) = (GC.GetTotalMemory(forceFullCollection: false), logSizeBytes());
+            if (last.Index != measuredAfter)
             {
-                var (background, blocking) =
-                    (GC.GetGCMemoryInfo(GCKind.Background), GC.GetGCMemoryInfo(GCKind.FullBlocking));
-                var last = background.Index > blocking.Index ? background : blocking;
-                var (heapBytes, logBytes) = (GC.GetTotalMemory(forceFullCollection: false), logSizeBytes());
-                if (last.Index != measuredAfter)
-                {
-                    (measuredAfter, liveBytes) = (last.Index, last.HeapSizeBytes - last.FragmentedBytes - logBytes);
-                }
-
-                var isDue = heapBytes >= HeapBytesMin && heapBytes - logBytes >= liveBytes * GrowthMax;
-                if (!isDue || last.Index == requestedAfter) continue;
-                requestedAfter = last.Index;
-                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+                (measuredAfter, liveBytes) = (last.Index, last.HeapSizeBytes - last.FragmentedBytes - logBytes);
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // Shutting down.
-            return;
+
+            var isDue = heapBytes >= HeapBytesMin && heapBytes - logBytes >= liveBytes * GrowthMax;
+            if (!isDue || last.Index == requestedAfter) continue;
+            requestedAfter = last.Index;
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
         }
     }
 }

@@ -31,28 +31,20 @@ internal static class IdleGc
     {
         var (allocated, collected) = (0L, 0L);
         using var timer = new PeriodicTimer(Interval);
-        try
+        while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                var before = allocated;
-                allocated = GC.GetTotalAllocatedBytes();
-                if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false))) continue;
-                collected = allocated;
-                // Only a full GC measures the live size. A background one pauses for a few milliseconds and finishes by
-                // the next tick.
-                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
-                await timer.WaitForNextTickAsync(cancellationToken);
-                var heap = GC.GetGCMemoryInfo(GCKind.Background);
-                if (heap.HeapSizeBytes - heap.FragmentedBytes > LiveBytesMax) continue;
-                // The only mode that releases memory immediately.
-                GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // Shutting down.
-            return;
+            var before = allocated;
+            allocated = GC.GetTotalAllocatedBytes();
+            if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false))) continue;
+            collected = allocated;
+            // Only a full GC measures the live size. A background one pauses for a few milliseconds and finishes by
+            // the next tick.
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            await timer.WaitForNextTickAsync(cancellationToken);
+            var heap = GC.GetGCMemoryInfo(GCKind.Background);
+            if (heap.HeapSizeBytes - heap.FragmentedBytes > LiveBytesMax) continue;
+            // The only mode that releases memory immediately.
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         }
     }
 }

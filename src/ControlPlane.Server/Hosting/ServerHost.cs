@@ -12,6 +12,7 @@ using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Etcd.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
@@ -30,10 +31,7 @@ internal sealed class ServerHost : IAsyncDisposable
 {
     private readonly OpenedStore _opened;
     private readonly ApiServerHost _api;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _leaderTasks;
-    private readonly Task _renewal;
-    private readonly Task _gc;
+    private readonly TaskSupervisor _tasks;
     private readonly MesosHost? _mesos;
     private DashboardHost? _dashboard;
     private EtcdHost? _etcd;
@@ -73,13 +71,12 @@ internal sealed class ServerHost : IAsyncDisposable
             },
             logger: log.For("controllers"),
             others: [.. others]);
-        _gc = Task.WhenAll(
-            IdleGc.RunAsync(_stopping.Token),
-            HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
-        _leaderTasks = new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
-        _renewal = Task.WhenAll(
-            new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token),
-            new KeySync(settings.Name, identity, opened.Store, log).RunAsync(_stopping.Token));
+        _tasks = new(log, TimeProvider.System);
+        _tasks.Run("idle-gc", IdleGc.RunAsync);
+        _tasks.Run("heap-gc", stopping => HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, stopping));
+        _tasks.RunCritical("leader", new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync);
+        new CertificateRenewal(identity, TimeProvider.System, log).Start(_tasks);
+        new KeySync(settings.Name, identity, opened.Store).Start(_tasks);
     }
 
     public PkiDirectory Identity { get; }
@@ -170,12 +167,13 @@ internal sealed class ServerHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Serves until canceled. Throws if the leader's tasks fail.</summary>
+    /// <summary>Serves until canceled. Throws if a critical task fails.</summary>
     public async Task RunUntilAsync(CancellationToken cancellationToken)
     {
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var registration = cancellationToken.Register(cancelled.SetResult);
-        await await Task.WhenAny(cancelled.Task, _leaderTasks, _opened.Expelled);
+        await await Task.WhenAny(
+            cancelled.Task, _opened.Expelled, _tasks.WhenFailed, _api.WhenFailed, _etcd?.WhenFailed ?? cancelled.Task);
         ThrowIfExpelled();
     }
 
@@ -190,16 +188,12 @@ internal sealed class ServerHost : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _leaderTasks;
-        await _renewal;
-        await _gc;
+        await _tasks.DisposeAsync();
         if (_dashboard is not null) await _dashboard.DisposeAsync();
         if (_mesos is not null) await _mesos.DisposeAsync();
         if (_etcd is not null) await _etcd.DisposeAsync();
         await _api.DisposeAsync();
         await _opened.DisposeAsync();
-        _stopping.Dispose();
     }
 
     private async Task WaitUntilReadyAsync(ConsoleLog log, CancellationToken cancellationToken)
@@ -273,8 +267,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 Audit = settings.Audit,
             }, store, cancellationToken);
         }
-        catch (IOException taken) when (taken.InnerException is Microsoft.AspNetCore.Connections.AddressInUseException
-            || taken.Message.Contains("in use"))
+        catch (IOException taken) when (WebServers.IsPortInUse(taken))
         {
             throw new CommandException($"cannot listen on {settings.Listen}: another process is using that port. "
                 + "Choose another --listen (port 0 is any free port), or stop that process.");

@@ -1,12 +1,12 @@
 using System.Net;
 using ControlPlane.Client.Logging;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;
 
@@ -16,12 +16,12 @@ namespace ControlPlane.Server.Hosting;
 /// </summary>
 internal static class WebListener
 {
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(30);
+
     public static WebApplication Build(IPEndPoint listen, PkiDirectory identity, ConsoleLog log)
     {
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
+        var builder = WebServers.CreateBuilder(log, DrainTimeout, kestrel =>
         {
-            kestrel.AddServerHeader = false;
             kestrel.Listen(listen, options =>
             {
                 if (IPAddress.IsLoopback(listen.Address)) return;
@@ -29,7 +29,6 @@ internal static class WebListener
                     https.OnAuthenticate = (_, tls) => tls.ServerCertificateContext = identity.Certificate.Context);
             });
         });
-        builder.Services.AddSingleton<ILoggerFactory>(log);
         builder.Services.AddRoutingCore();
         return builder.Build();
     }

@@ -1,7 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Security;
 
@@ -39,7 +39,7 @@ internal static class AdminKubeConfig
     }
 
     private static void Write(string path, IReadOnlyList<Uri> servers, string authorityPem, IssuedCertificate admin) =>
-        DurableFile.Write(path, KubeConfigWriter.ToYaml(
+        AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml(
             "controlplane", PkiDirectory.AdminName, servers, authorityPem, admin.CertificatePem, admin.KeyPem));
 
     private static ClientConfig? TryLoad(string path)

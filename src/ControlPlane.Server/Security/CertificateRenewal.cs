@@ -1,3 +1,4 @@
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 using Microsoft.Extensions.Logging;
 
@@ -9,29 +10,33 @@ internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider tim
     // Also how long clients stay locked out after a wrong clock is corrected.
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
-    /// <summary>Runs until canceled, then completes normally.</summary>
-    public async Task RunAsync(CancellationToken stopping)
+    public void Start(TaskSupervisor tasks)
     {
-        for (CheckClock(); await IsNextDueAsync(stopping); CheckClock())
+        CheckClock();
+        tasks.Every("certificate-renewal", Interval, Renew);
+    }
+
+    private void Renew()
+    {
+        try
         {
-            try
+            if (identity.TryRenew(out var adminExpiry))
             {
-                if (identity.TryRenew(out var adminExpiry))
-                {
-                    var old = adminExpiry is { } end
-                        ? $"; kubeconfigs with the old administrator certificate work until {end:yyyy-MM-dd}"
-                        : "";
-                    logger.LogInformation("renewed certificates in {Directory}{Old}", identity, old);
-                }
-            }
-            catch (Exception rejected) when (rejected is CommandException or IOException or UnauthorizedAccessException)
-            {
-                logger.LogError(
-                    "cannot renew the certificates in {Directory}; the server certificate expires on "
-                    + "{End:yyyy-MM-dd}: {Reason}",
-                    identity, identity.Certificate.Current.NotAfter, rejected.Message);
+                var old = adminExpiry is { } end
+                    ? $"; kubeconfigs with the old administrator certificate work until {end:yyyy-MM-dd}"
+                    : "";
+                logger.LogInformation("renewed certificates in {Directory}{Old}", identity, old);
             }
         }
+        catch (Exception rejected) when (rejected is CommandException or IOException or UnauthorizedAccessException)
+        {
+            logger.LogError(
+                "cannot renew the certificates in {Directory}; the server certificate expires on "
+                + "{End:yyyy-MM-dd}: {Reason}",
+                identity, identity.Certificate.Current.NotAfter, rejected.Message);
+        }
+
+        CheckClock();
     }
 
     private void CheckClock()
@@ -42,18 +47,5 @@ internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider tim
             "the cluster's CA is valid from {Start:u} to {End:u}, but this host's time is {Now:u}, so TLS fails. "
             + "Correct the clock. If it is right, replace the CA as docs/operations/keys.md describes",
             authority.NotBefore.ToUniversalTime(), authority.NotAfter.ToUniversalTime(), now);
-    }
-
-    private async Task<bool> IsNextDueAsync(CancellationToken stopping)
-    {
-        try
-        {
-            await Task.Delay(Interval, time, stopping);
-            return true;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
-        }
     }
 }

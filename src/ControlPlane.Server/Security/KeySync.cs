@@ -1,8 +1,8 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
-using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Security;
 
@@ -10,7 +10,7 @@ namespace ControlPlane.Server.Security;
 /// Keeps one server's keys and revocations in step with the others' (ADR 111). Each server reports the version of its
 /// keyring in the store, and any server with a newer one delivers it.
 /// </summary>
-internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedStore store, ILogger logger)
+internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedStore store)
 {
     // Also the time for which a server can lag in enforcing a revocation that it has replicated.
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
@@ -24,40 +24,41 @@ internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedSto
 
     private ReplicaHost? Member => store as ReplicaHost;
 
-    /// <summary>Runs until canceled, then completes normally.</summary>
-    public async Task RunAsync(CancellationToken stopping)
+    public void Start(TaskSupervisor tasks)
     {
-        await Task.Yield();
-        using var delivery = new KeyDelivery();
-        await Task.WhenAll(
-            RepeatAsync("synchronize the keys", () => SyncAsync(delivery, stopping), stopping),
-            Member is not { } member ? Task.CompletedTask
-                : RepeatAsync("re-encrypt the store", () => member.ReencryptAsync(stopping), stopping));
+        tasks.Run("key-sync", async stopping =>
+        {
+            using var delivery = new KeyDelivery();
+            await RepeatAsync(tasks, "key-sync", () => SyncAsync(delivery, stopping));
+        });
+        if (Member is not { } member) return;
+        tasks.Run("reencrypt", stopping => RepeatAsync(tasks, "reencrypt", () => member.ReencryptAsync(stopping)));
     }
 
-    private async Task RepeatAsync(string what, Func<Task> work, CancellationToken stopping)
+    // A restart of the task would lose the key that deliveries are encrypted to, and its backoff would delay
+    // revocations.
+    private static async Task RepeatAsync(TaskSupervisor tasks, string task, Func<Task> work)
     {
-        for (string? problem = null; !stopping.IsCancellationRequested;)
+        await Task.Yield();
+        while (true)
         {
+            var pause = Interval;
             try
             {
                 await work();
-                problem = null;
             }
             catch (Exception failure)
             {
-                // The store reports a lost quorum itself. No failure may end the loop, which enforces revocations.
-                if (failure is not (StoreUnavailableException or OperationCanceledException)
-                    && failure.Message != problem)
+                // The store reports a lost quorum itself.
+                if (failure is not (StoreUnavailableException or OperationCanceledException))
                 {
-                    logger.LogError("cannot {What}: {Reason}", what, failure.Message);
+                    tasks.Report(task, failure);
                 }
 
-                problem = failure.Message;
+                pause = RetryInterval;
             }
 
-            await Task.Delay(problem is null ? Interval : RetryInterval, stopping)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(pause, tasks.Stopping);
         }
     }
 

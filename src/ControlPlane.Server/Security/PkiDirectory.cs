@@ -2,8 +2,8 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Messages;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -112,7 +112,7 @@ internal sealed class PkiDirectory
             // An existing store has its key elsewhere, or its operator has not opted in.
             var keys = Directory.Exists(Path.Combine(dataDirectory, "store")) || Path.Exists(keyFile) ? null
                 : EncryptionKeyFile.Format([EncryptionKey.Generate()]);
-            if (keys is not null && keyFile != inside) DurableFile.Write(keyFile, keys);
+            if (keys is not null && keyFile != inside) AtomicFile.WriteSecret(keyFile, keys);
             files.Create(time.GetUtcNow(), keyFile == inside ? keys : null);
         }
 
@@ -174,7 +174,7 @@ internal sealed class PkiDirectory
             if (_keys != expected) return false;
             var stored = EncryptionKeyFile.Load(_keyFile).Keys;
             List<EncryptionKey> all = [.. stored.Concat(Encryption.Keys).Concat(added).DistinctBy(key => key.Id)];
-            if (all.Count > stored.Count) DurableFile.Write(_keyFile, EncryptionKeyFile.Format(all));
+            if (all.Count > stored.Count) AtomicFile.WriteSecret(_keyFile, EncryptionKeyFile.Format(all));
             _files.WriteKeyring(next);
             Encryption.Replace(all, next.Active.EncryptionKeyId);
             PeerCertificate.Replace(next.Active.Authority.IssuePeer(PeerName).ToCertificate(), ChainOf(next));

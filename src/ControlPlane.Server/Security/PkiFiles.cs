@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Pki;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Server.Security;
@@ -21,11 +21,11 @@ internal sealed class PkiFiles(string directory)
     {
         var temporary = directory + ".new";
         if (Directory.Exists(temporary)) Directory.Delete(temporary, true);
-        DurableFile.CreateDirectory(temporary);
+        AtomicFile.CreateDirectory(temporary);
         var (files, authority) = (new PkiFiles(temporary), CertificateAuthority.Create(now));
         files.Write("ca", new IssuedCertificate(authority.CertificatePem, authority.KeyPem));
-        if (encryptionKeys is not null) DurableFile.Write(files.PathOf(EncryptionKeyFile.Name), encryptionKeys);
-        DurableFile.PublishDirectory(temporary, directory);
+        if (encryptionKeys is not null) AtomicFile.WriteSecret(files.PathOf(EncryptionKeyFile.Name), encryptionKeys);
+        AtomicFile.PublishDirectory(temporary, directory);
     }
 
     /// <summary>Reads <c>keyring.json</c> or, before the first rotation, <c>ca.crt</c> and <c>ca.key</c>.</summary>
@@ -50,7 +50,7 @@ internal sealed class PkiFiles(string directory)
         }
     }
 
-    public void WriteKeyring(Keyring keys) => DurableFile.Write(PathOf(KeyringName), $"{keys.ToJson()}\n");
+    public void WriteKeyring(Keyring keys) => AtomicFile.WriteSecret(PathOf(KeyringName), $"{keys.ToJson()}\n");
 
     /// <summary>Updates <c>ca.crt</c> and <c>ca.key</c>, which clients and older binaries read.</summary>
     /// <returns>False if they were up to date.</returns>
@@ -65,7 +65,7 @@ internal sealed class PkiFiles(string directory)
         File.Exists(PathOf(RevokedName)) ? Read(RevokedName).Split('\n', StringSplitOptions.RemoveEmptyEntries) : []);
 
     public void WriteRevoked(RevocationList revoked) =>
-        DurableFile.Write(PathOf(RevokedName), string.Join('\n', revoked.Entries) + '\n');
+        AtomicFile.WriteSecret(PathOf(RevokedName), string.Join('\n', revoked.Entries) + '\n');
 
     /// <summary>Returns null if the certificate was never issued.</summary>
     public IssuedCertificate? ReadIssued(string name)
@@ -86,8 +86,8 @@ internal sealed class PkiFiles(string directory)
 
     public void Write(string name, IssuedCertificate issued)
     {
-        DurableFile.Write(PathOf(name + ".key"), issued.KeyPem + '\n');
-        DurableFile.Write(PathOf(name + ".crt"), issued.CertificatePem + '\n');
+        AtomicFile.WriteSecret(PathOf(name + ".key"), issued.KeyPem + '\n');
+        AtomicFile.WriteSecret(PathOf(name + ".crt"), issued.CertificatePem + '\n');
     }
 
     public Dictionary<string, byte[]> ReadAll() => new DirectoryInfo(directory).EnumerateFiles()

@@ -23,7 +23,9 @@ public sealed class DiskDirectory : IStorageDirectory
 
     public IStorageFile Open(string name) => new DiskFile(Full(name), FileMode.Open);
 
+#pragma warning disable RS0030 // The WAL orders its own syncs.
     public void Rename(string name, string newName) => File.Move(Full(name), Full(newName), overwrite: true);
+#pragma warning restore RS0030
 
     public void Delete(string name) => File.Delete(Full(name));
 

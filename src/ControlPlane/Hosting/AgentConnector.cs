@@ -4,6 +4,7 @@ using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
@@ -19,16 +20,16 @@ internal sealed class AgentConnector : IAsyncDisposable
 
     private readonly ApiConnection _connection;
     private readonly ClientConfig _config;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskSupervisor _tasks;
     private readonly PollInterval _pollInterval;
-    private readonly Task _renewal;
 
     public AgentConnector(NodeCredentials credentials, ILogger logger)
     {
         (_config, _pollInterval) = (credentials.Config, credentials.PollInterval);
         _connection = new ApiConnection(_config);
         Client = new HttpResourceClient(_connection);
-        _renewal = credentials.RenewAsync(_connection, logger, _stopping.Token);
+        _tasks = new(logger, TimeProvider.System);
+        _tasks.Run("node-certificate-renewal", stopping => credentials.RenewAsync(_connection, logger, stopping));
     }
 
     public HttpResourceClient Client { get; }
@@ -46,10 +47,8 @@ internal sealed class AgentConnector : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _renewal;
+        await _tasks.DisposeAsync();
         _connection.Dispose();
-        _stopping.Dispose();
     }
 
     private async Task<WebSocket> ConnectAsync(Uri address, CancellationToken cancellationToken)
@@ -57,8 +56,8 @@ internal sealed class AgentConnector : IAsyncDisposable
         // During an outage only the API connection dials, which Lease renewals keep retrying (ADR 117).
         if (address.AbsolutePath != PodSession.Path) await _connection.WhenReachable.WaitAsync(cancellationToken);
         // A handler per socket picks up rotated CAs. An upgraded connection outlives its handler.
-        using var http = new HttpMessageInvoker(
-            new SocketsHttpHandler { ConnectTimeout = ConnectTimeout, SslOptions = ClientTls.Of(_config) });
+        using var http = new HttpMessageInvoker(HttpHandlers.Create(
+            ClientTls.Of(_config), HttpHandlers.ProxyFor(address), handler => handler.ConnectTimeout = ConnectTimeout));
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
 

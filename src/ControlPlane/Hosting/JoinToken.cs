@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Hosting;
@@ -37,12 +38,9 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
     public async Task<ClientConfig> DiscoverAsync(string servers, CancellationToken cancellationToken)
     {
         var config = ClientConfig.ForToken(servers, Secret);
-        using var handler = new SocketsHttpHandler
-        {
-            // The connection is untrusted. The CA that it returns is checked against the fingerprint.
-            SslOptions = ClientTls.AcceptingAnyServer(),
-            ConnectTimeout = FetchTimeout,
-        };
+        // The connection is untrusted. The CA that it returns is checked against the fingerprint.
+        using var handler = HttpHandlers.Create(ClientTls.AcceptingAnyServer(), HttpHandlers.ProxyFor(config.Servers));
+        handler.ConnectTimeout = FetchTimeout;
         using var http = new HttpClient(handler) { Timeout = FetchTimeout };
         var problems = new List<string>();
         var hasResponse = false;

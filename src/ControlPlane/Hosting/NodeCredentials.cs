@@ -8,8 +8,8 @@ using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging;
@@ -233,7 +233,7 @@ internal sealed class NodeCredentials
     {
         if (path is null) return;
         using var key = (AsymmetricAlgorithm?)certificate.GetECDsaPrivateKey() ?? certificate.GetRSAPrivateKey()!;
-        DurableFile.Write(path, KubeConfigWriter.ToYaml("controlplane", scope.UserName, config.Servers,
+        AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml("controlplane", scope.UserName, config.Servers,
             config.CurrentAuthorities.ExportCertificatePems(), certificate.ExportCertificatePem(),
             key.ExportPkcs8PrivateKeyPem()));
     }

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Platform;
 using ControlPlane.Plugin;
 using ControlPlane.PluginHosting;
 using ControlPlane.Server.Messages;
@@ -59,7 +60,11 @@ internal sealed partial record PluginBuild(string Source, string Name)
         // The apphost is platform-specific and not needed, because servers load NAME.dll directly.
         File.Delete(program);
         File.Delete($"{program}.exe");
-        if (Path.GetFileName(program) != Name) File.Move($"{program}.dll", Path.Combine(directory, $"{Name}.dll"));
+        if (Path.GetFileName(program) != Name)
+        {
+            AtomicFile.Publish($"{program}.dll", Path.Combine(directory, $"{Name}.dll"), Durability.ProcessCrash);
+        }
+
         var runtimes = Path.Combine(directory, "runtimes");
         foreach (var platform in Directory.Exists(runtimes) ? Directory.GetDirectories(runtimes) : [])
         {

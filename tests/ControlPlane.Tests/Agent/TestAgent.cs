@@ -76,7 +76,10 @@ internal sealed class TestAgent : IAsyncDisposable
 
     public JsonObject? Pod(string name) => Api.Find(ControlPlane.Api.Kinds.Pods.Pod.Resource, "default", name);
 
-    public string Dump(string name) => $"{Pod(name)?["status"]?.ToJsonString()}\n{string.Join('\n', _notices)}";
+    public string Dump(string name)
+    {
+        lock (_notices) return $"{Pod(name)?["status"]?.ToJsonString()}\n{string.Join('\n', _notices)}";
+    }
 
     public Task<JsonObject> UntilAsync(string pod, string phase) =>
         UntilAsync(pod, status => (string?)status["phase"] == phase, phase);

@@ -20,7 +20,7 @@ public sealed class AddressParserTests
         // Flags, the environment, the host's files and containerd.
         ["Addresses"] = 1,
         ["AgentCommand"] = 1,
-        ["AgentHost"] = 1,
+        ["HostAgentBuilder"] = 1,
         ["CertificateAuthority"] = 1,
         ["CriSandboxes"] = 2,
         ["DnsResolver"] = 2,

@@ -85,16 +85,13 @@ public sealed partial class TidyTests
         Assert.Empty(open.Select(line => $"use Saturating.Seconds or Saturating.Add: {line}"));
     }
 
-    // By default, a TLS handshake downloads from any URL in the peer's certificate.
     [Fact]
-    public void Every_http_client_configures_certificate_validation()
+    public void No_host_stores_a_task()
     {
-        // It uses a Unix socket without TLS.
-        const string Exempt = "Runtimes/Cri/CriClient.cs";
-        var careless = Repository.Files("src", ".cs").Where(path => !path.EndsWith(Exempt)
-            && Repository.Read(path) is var source
-            && source.Contains("SocketsHttpHandler") && !source.Contains("SslOptions ="));
-        Assert.Empty(careless.Select(path => $"set SslOptions with ClientTls or Trust: {path}"));
+        // The Raft loop has its own handler of fatal errors.
+        var fields = Lines("Host.cs").Where(line => line.Path.StartsWith("src/")
+            && !line.Path.EndsWith("/ReplicaHost.cs") && Regex.IsMatch(line.Text, @"\bTask(\?|\[\]|>)? _\w+"));
+        Assert.Empty(fields.Select(line => $"register the task with a TaskSupervisor: {line}"));
     }
 
     [Fact]

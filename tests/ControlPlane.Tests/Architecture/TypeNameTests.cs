@@ -7,7 +7,7 @@ public sealed partial class TypeNameTests
 {
     // Duplicated on purpose, because one project must not reference the other.
     private static readonly string[] DoubledOnPurpose =
-        ["HardState", "Lease", "NoSignals", "Role", "Taint", "Toleration"];
+        ["HardState", "Lease", "PortGuard", "Role", "Taint", "Toleration"];
 
     [Fact]
     public void Types_of_two_projects_have_two_names()

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.Client;
 using ControlPlane.IngressProxy;
+using ControlPlane.Platform;
 using ControlPlane.Tests.Agent;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.Time.Testing;

@@ -6,6 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
@@ -44,9 +45,10 @@ public sealed class CertificateRenewalTests : IDisposable
         var (old, oldAdmin) = (identity.Certificate.Current, identity.Admin);
         foreach (var port in ports) Assert.Equal(old.Thumbprint, (await PresentedAsync(port, identity)).Thumbprint);
 
-        using var stopping = new CancellationTokenSource();
         var notices = new List<string>();
-        var renewing = new CertificateRenewal(identity, _time, new LineLogger(notices.Add)).RunAsync(stopping.Token);
+        var logger = new LineLogger(notices.Add);
+        await using var tasks = new TaskSupervisor(logger, _time);
+        new CertificateRenewal(identity, _time, logger).Start(tasks);
         _time.Advance(TimeSpan.FromDays(Days));
         for (var clock = Stopwatch.StartNew(); identity.Certificate.Current == old
             && clock.Elapsed < ServerFixture.Deadline;)
@@ -62,8 +64,7 @@ public sealed class CertificateRenewalTests : IDisposable
             Assert.True(presented.MatchesHostname("known.example"));
         }
 
-        await stopping.CancelAsync();
-        await renewing;
+        await tasks.DisposeAsync();
         Assert.NotEqual(oldAdmin, identity.Admin);
         Assert.Contains("kubeconfigs with the old administrator certificate work until", Assert.Single(notices));
         Assert.False(identity.TryRenew(out _));

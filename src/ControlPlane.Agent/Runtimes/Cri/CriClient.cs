@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Net.Sockets;
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Client.Http;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
 using Grpc.Core;
 using Grpc.Net.Client;
 
@@ -26,7 +28,8 @@ internal sealed class CriClient : IImageSource, IDisposable
         _socket = socket;
         _channel = GrpcChannel.ForAddress("http://localhost", new()
         {
-            HttpHandler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = ConnectAsync },
+            HttpHandler = HttpHandlers.Create(
+                ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct, handler => handler.ConnectCallback = ConnectAsync),
             DisposeHttpClient = true,
         });
         (Runtime, _images) = (new(_channel), new(_channel));

@@ -42,9 +42,16 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogRotator logs
         var request = new ListRuns { Filter = new() { Labels = { configs.Labels } } };
         var states = (await cri.CallAsync(cri.Runtime.ListContainersAsync, request, cancellationToken)).Items
             .ToDictionary(item => item.Id, item => item.State);
-        await Task.WhenAll(runs.Select(pair => SyncRunAsync(pair.Key, pair.Value,
-            states.TryGetValue(pair.Value.Id, out var state) ? state : null, cancellationToken)));
-        logs.PollAll();
+        try
+        {
+            await Task.WhenAll(runs.Select(pair => SyncRunAsync(pair.Key, pair.Value,
+                states.TryGetValue(pair.Value.Id, out var state) ? state : null, cancellationToken)));
+        }
+        finally
+        {
+            // One failing run must not stop the rotation of all logs.
+            logs.PollAll();
+        }
     }
 
     /// <param name="state">Null if containerd has no such container.</param>

@@ -5,6 +5,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 
@@ -49,8 +50,8 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
 
         var network = JsonNode.Parse(response.Info.GetValueOrDefault("info", "{}"))
             .Items("runtimeSpec", "linux", "namespaces").FirstOrDefault(space => space.Text("type") == "network");
-        File.WriteAllLines(sandboxFile + ".new", [text, network.Text("path")]);
-        File.Move(sandboxFile + ".new", sandboxFile, overwrite: true);
+        AtomicFile.Write(
+            sandboxFile, $"{text}\n{network.Text("path")}\n", AtomicFile.OwnerOnly, Durability.ProcessCrash);
         return id;
     }
 

@@ -8,6 +8,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 
@@ -21,7 +22,7 @@ internal sealed class CriSession
     private const int Status = 1, Stdout = 3, Stderr = 5, ResizeStream = 5, Stdin = 7;
 
     private static readonly HttpMessageInvoker Http =
-        new(new SocketsHttpHandler { UseProxy = false, SslOptions = ClientTls.TrustingSystemRoots() });
+        new(HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct));
 
     private readonly CancellationTokenSource _ending = new();
 

@@ -6,6 +6,7 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 
@@ -34,31 +35,30 @@ internal sealed class OciRuntime : IHostRuntime
     private readonly CriRuns _runs;
     private readonly PodImages _images;
     private readonly ContainerDependencies _dependencies;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _working;
     private string? _pollError;
     private string? _sweepError;
 
     /// <param name="socket">The path of containerd's socket, or null for the default.</param>
     /// <param name="node">Called at every container start.</param>
     /// <param name="network">Disposed by the runtime.</param>
+    /// <param name="tasks">Runs the polling. Dispose it before the runtime.</param>
     public OciRuntime(string? socket, string data, Func<HostInfo> node, ISourceReader sources,
-        IPodEventRecorder journal,
+        IPodEventRecorder journal, TaskSupervisor tasks,
         HostNetworking network, TimeProvider time, long logSizeMaxBytes, HttpMessageInvoker registries)
     {
         (_data, _node, _network, _time, _journal) = (Path.GetFullPath(data), node, network, time, journal);
         _cri = new(socket ?? DefaultSocket);
         _configs = new(_data);
         _sandboxes = new(_cri, _configs, _data);
-        _runs = new(_cri, _configs, new(time, logSizeMaxBytes), time);
+        _runs = new(_cri, _configs, new(tasks, time, logSizeMaxBytes), time);
         _images = new(new ClusterRegistryRelay(_cri, registries), sources, journal, time);
         _dependencies = new(_data, sources);
         Access = new CriContainerAccess(
             _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
         Directory.CreateDirectory(PodDirectory.Root(_data));
         PinnedPaths.CleanUp(_data);
-        _working = Task.WhenAll(RepeatAsync(_runs.PollAsync, PollInterval, error => _pollError = error),
-            RepeatAsync(_sandboxes.SweepAsync, SweepInterval, error => _sweepError = error));
+        Repeat(tasks, "containerd-poll", _runs.PollAsync, PollInterval, error => _pollError = error);
+        Repeat(tasks, "sandbox-gc", _sandboxes.SweepAsync, SweepInterval, error => _sweepError = error);
     }
 
     public string Scheme => "oci";
@@ -194,15 +194,12 @@ internal sealed class OciRuntime : IHostRuntime
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _working;
         // If this fails, the sandboxes are swept when the agent next starts.
         using var limit = new CancellationTokenSource(LastSweepTimeout, _time);
         await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _images.DisposeAsync();
         await _network.DisposeAsync();
         _cri.Dispose();
-        _stopping.Dispose();
     }
 
     /// <summary>Removes a container's earlier runs.</summary>
@@ -240,17 +237,22 @@ internal sealed class OciRuntime : IHostRuntime
         }
     }
 
+    /// <summary>Repeats without a backoff, because one failing container must not delay the others.</summary>
     /// <param name="onResult">Called after each round with the error message, or null on success.</param>
-    private async Task RepeatAsync(Func<CancellationToken, Task> work, TimeSpan interval, Action<string?> onResult)
+    private void Repeat(TaskSupervisor tasks, string name, Func<CancellationToken, Task> work, TimeSpan interval,
+        Action<string?> onResult) => tasks.Run(name, async stopping =>
     {
-        while (!_stopping.IsCancellationRequested)
+        while (true)
         {
-            var round = work(_stopping.Token);
+            var round = work(stopping);
             await round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            onResult(round.Exception?.InnerException?.Message);
-            await Task.Delay(interval, _time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            stopping.ThrowIfCancellationRequested();
+            var error = round.Exception?.InnerException;
+            if (error is not null) tasks.Report(name, error);
+            onResult(error?.Message);
+            await Task.Delay(interval, _time, stopping);
         }
-    }
+    });
 
     private Action<PodInput> WithMessage(Action<PodInput> report, Pod pod) =>
         input => report(TerminationMessages.AddTo(input, pod, DirectoryOf(pod)));

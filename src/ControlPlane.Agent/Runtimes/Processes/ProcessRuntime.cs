@@ -9,6 +9,7 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
@@ -40,8 +41,7 @@ internal sealed class ProcessRuntime : IHostRuntime
 
     /// <summary>The exec processes of live runs: PID to the run's path stem.</summary>
     private readonly ConcurrentDictionary<int, string> _execs = new();
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _logLoop;
+    private readonly TaskSupervisor _tasks;
 
     /// <param name="data">The agent's data directory.</param>
     /// <param name="hidden">Other directories to hide from containers.</param>
@@ -50,8 +50,10 @@ internal sealed class ProcessRuntime : IHostRuntime
     /// <param name="network">
     /// Networking for containers. If null, they use the host's network. Disposed by the runtime.
     /// </param>
+    /// <param name="tasks">Runs the polling. Dispose it before the runtime.</param>
     public ProcessRuntime(string data, IEnumerable<string> hidden, Func<HostInfo> node, ISourceReader sources,
-        TimeProvider time, long logSizeMaxBytes, NativeContainers? images = null, HostNetworking? network = null)
+        TaskSupervisor tasks, TimeProvider time, long logSizeMaxBytes, NativeContainers? images = null,
+        HostNetworking? network = null)
     {
         // Use an absolute path, since children change their working directory.
         _data = Path.GetFullPath(data);
@@ -63,9 +65,10 @@ internal sealed class ProcessRuntime : IHostRuntime
         _dependencies = new(_data, sources);
         Access = new ProcessContainerAccess(this, time);
         _time = time;
-        _logs = new(time, logSizeMaxBytes);
+        _tasks = tasks;
+        _logs = new(tasks, time, logSizeMaxBytes);
         Directory.CreateDirectory(PodDirectory.Root(_data));
-        _logLoop = PollLogsAsync(_stopping.Token);
+        tasks.Every(LogRotator.TaskName, LogPollInterval, _logs.PollAll);
     }
 
     public string Scheme => "process";
@@ -286,12 +289,9 @@ internal sealed class ProcessRuntime : IHostRuntime
     /// <summary>Stops monitoring. The processes keep running.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _logLoop;
         if (_images is not null) await _images.DisposeAsync();
         if (_network is not null) await _network.DisposeAsync();
         _monitor.Dispose();
-        _stopping.Dispose();
     }
 
     private PodInput Spawn(
@@ -436,7 +436,7 @@ internal sealed class ProcessRuntime : IHostRuntime
             _monitor.Add(mainPid, isChild: false, exitCode =>
             {
                 _ = Native.Kill(-mainPid, Native.SigKill);
-                _ = Task.Run(() => RunCgroups.Kill(stem));
+                _ = CleanUpAsync(() => RunCgroups.Kill(stem));
             });
         }
 
@@ -454,12 +454,15 @@ internal sealed class ProcessRuntime : IHostRuntime
         // Report the exit only once the log is complete, so that log followers do not miss the last line.
         async Task ReportExitAsync(PodInput.Exited end)
         {
-            await Task.Run(() => RunCgroups.Kill(stem));
+            await CleanUpAsync(() => RunCgroups.Kill(stem));
             await Task.WhenAny(logFlushed, Task.Delay(LogFlushTimeout, _time));
             _logs.Remove(stem);
-            if (_images is not null) await Task.Run(() => NativeContainers.CleanUp(stem));
+            if (_images is not null) await CleanUpAsync(() => NativeContainers.CleanUp(stem));
             report(end);
         }
+
+        // A failure must not keep the exit from being reported.
+        Task CleanUpAsync(Action step) => _tasks.ForEachAsync("container-cleanup", [step], _ => stem, Task.Run);
     }
 
     /// <param name="exitCode">
@@ -515,17 +518,4 @@ internal sealed class ProcessRuntime : IHostRuntime
     /// <summary>Returns the path of a run's files, without extension.</summary>
     public string StemOf(Pod pod, int container, int attempt) =>
         new PodDirectory(_data, pod.Metadata.Uid).Stem(pod.Spec.ContainerAt(container).Name, attempt);
-
-    private async Task PollLogsAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(LogPollInterval, _time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken)) _logs.PollAll();
-        }
-        catch (OperationCanceledException)
-        {
-            // Shutting down.
-        }
-    }
 }

@@ -29,17 +29,10 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        try
+        for (var reads = 0; ; reads = await RefreshAsync(cancellationToken))
         {
-            for (var reads = 0; ; reads = await RefreshAsync(cancellationToken))
-            {
-                var pause = IntervalPerRead * reads;
-                await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Shutting down. The volumes keep their content.
+            var pause = IntervalPerRead * reads;
+            await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
         }
     }
 

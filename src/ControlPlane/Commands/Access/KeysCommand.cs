@@ -6,7 +6,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Access;
@@ -68,7 +68,7 @@ internal static class KeysCommand
             var path = parsed.GetValue(file)!;
             if (path.Length == 0 || Path.Exists(path)) throw new UsageException($"\"{path}\" is not a new file");
             var issued = await keys.SendAsync("credentials", []);
-            DurableFile.Write(path, KubeConfigWriter.ToYaml("controlplane", issued.Text("user"), keys.Servers,
+            AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml("controlplane", issued.Text("user"), keys.Servers,
                 issued.Text("authorities"), issued.Text("certificate"), issued.Text("key")));
             terminal.Out.WriteLine($"export KUBECONFIG={Path.GetFullPath(path)}");
         });

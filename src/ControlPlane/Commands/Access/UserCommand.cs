@@ -2,7 +2,7 @@ using System.CommandLine;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Access;
@@ -163,7 +163,7 @@ internal static class UserCommand
     {
         try
         {
-            DurableFile.Write(path, kubeconfig);
+            AtomicFile.WriteSecret(path, kubeconfig);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {

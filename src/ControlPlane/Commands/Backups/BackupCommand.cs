@@ -2,7 +2,7 @@ using System.CommandLine;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Images;
 using ControlPlane.Cli;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
@@ -34,7 +34,7 @@ internal static class BackupCommand
             }
 
             var recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(key));
-            DurableFile.Write(path, $"# public key: {recipient}\n{AgeKeys.FormatPrivate(key)}\n");
+            AtomicFile.WriteSecret(path, $"# public key: {recipient}\n{AgeKeys.FormatPrivate(key)}\n");
             terminal.Error.WriteLine($"Keep {path} away from the servers. No backup can be restored without it.");
             terminal.Out.WriteLine(recipient);
             return ExitCode.Success;
@@ -92,7 +92,7 @@ internal static class BackupCommand
             }
 
             var staging = Path.Combine(target.IsDryRun ? Path.GetTempPath() : target.Data, $"restore-{Guid.NewGuid()}");
-            DurableFile.CreateDirectory(staging);
+            AtomicFile.CreateDirectory(staging);
             try
             {
                 await ExtractAsync(parsed.GetValue(source)!, keys, staging, terminal, stop);
@@ -104,7 +104,7 @@ internal static class BackupCommand
                 {
                     foreach (var part in parts.Where(part => Directory.Exists(Path.Combine(staging, part))))
                     {
-                        DurableFile.PublishDirectory(Path.Combine(staging, part), Path.Combine(target.Data, part));
+                        AtomicFile.PublishDirectory(Path.Combine(staging, part), Path.Combine(target.Data, part));
                     }
 
                     var kubeconfig = Path.GetFullPath(Path.Combine(target.Data, "kubeconfig"));

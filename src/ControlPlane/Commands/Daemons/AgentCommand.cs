@@ -143,7 +143,7 @@ internal static class AgentCommand
             $"Ready: {Count(agent.NodeNames)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var registration = stop.Register(cancelled.SetResult);
-        await cancelled.Task;
+        await await Task.WhenAny(cancelled.Task, agent.WhenFailed);
         log.LogInformation(
             "stopping; {Count} pods keep running, and the next agent with this data directory adopts them",
             agent.PodCount);

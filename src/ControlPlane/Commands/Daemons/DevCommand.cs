@@ -238,7 +238,8 @@ internal static class DevCommand
 
                 if (manifests.Count > 0) code = await ApplyAsync(manifests, isDemo || untilComplete, stop);
                 if (isDemo && !untilComplete && !stop.IsCancellationRequested) PrintNextSteps();
-                if (!untilComplete) await server.RunUntilAsync(stop);
+                if (untilComplete) return code;
+                await await Task.WhenAny(agents.Select(agent => agent.WhenFailed).Append(server.RunUntilAsync(stop)));
             }
             finally
             {

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using ControlPlane.Replica.Offline;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 
@@ -57,7 +57,7 @@ internal static class InitCommand
                 + "by the servers themselves. For a new cluster, choose another directory.");
         }
 
-        DurableFile.CreateDirectory(directory);
+        AtomicFile.CreateDirectory(directory);
         var identity = PkiDirectory.OpenOrCreate(directory, hosts, TimeProvider.System);
         var servers = hosts.DefaultIfEmpty("127.0.0.1")
             .Select(host => new Uri($"https://{(host.Contains(':') ? $"[{host}]" : host)}:{port}")).ToList();
@@ -67,7 +67,7 @@ internal static class InitCommand
         output.WriteLine($"Kubeconfig: {Path.GetFullPath(kubeconfig)} for {string.Join(" ", servers)}");
         var (token, expires) = identity.Nodes.IssueJoinToken(TokenLifetime);
         var tokenFile = Path.Combine(directory, "join-token");
-        DurableFile.Write(tokenFile, token + "\n");
+        AtomicFile.WriteSecret(tokenFile, token + "\n");
         // Scripts written for version 0.1 read the token from this path.
         File.CreateSymbolicLink(Path.Combine(directory, "pki", "join-token"), Path.Combine("..", "join-token"));
         output.WriteLine($"Join token: {Path.GetFullPath(tokenFile)} lets agents join until {expires:yyyy-MM-dd HH:mm} "

@@ -27,7 +27,7 @@ public sealed class ImageCollectorTests : IDisposable
         // Each image uses a tenth of this disk.
         var others = 0.4;
         var collector = new ImageCollector(_store, () => [note],
-            () => 1 - others - (_store.All().Count / 10.0), _time, NullLogger.Instance);
+            () => 1 - others - (_store.All().Count / 10.0), NullLogger.Instance);
         collector.Collect();
         Assert.Equal(["loaded", "old", "used", "young"], Names());
 

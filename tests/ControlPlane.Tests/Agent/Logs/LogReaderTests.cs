@@ -4,6 +4,7 @@ using System.Text;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Api.Documents;
 using CsCheck;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Agent.Logs;
 
@@ -94,7 +95,8 @@ public sealed class LogReaderTests
             stem + ".log",
             string.Concat(Enumerable.Range(0, lineCount)
                 .Select(number => string.Create(CultureInfo.InvariantCulture, $"{number:d6}{line[6..]}"))));
-        var shim = new LogRotator(TimeProvider.System, sizeMaxBytes: 2 * LogRotator.DropSizeBytes);
+        var shim = new LogRotator(new(NullLogger.Instance, TimeProvider.System), TimeProvider.System,
+            sizeMaxBytes: 2 * LogRotator.DropSizeBytes);
         shim.Add(stem);
         shim.PollAll();
         using (var source = FileLogSource.Open(stem)!)

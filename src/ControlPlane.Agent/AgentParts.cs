@@ -1,0 +1,43 @@
+using System.Collections.Immutable;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Streams;
+using ControlPlane.Agent.Usage;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent;
+
+/// <summary>The parts of an agent that differ between a real host and simulated nodes.</summary>
+/// <param name="Owned">Disposed in this order when the agent stops.</param>
+internal sealed record AgentParts(
+    ImmutableArray<NodeIdentity> Nodes, IContainerRuntime Runtime, PodRunner Runner, IPodEventRecorder Journal,
+    IUsageMeter Meter, KnownServers Servers, ImmutableArray<IAsyncDisposable> Owned)
+{
+    /// <summary>The version that nodes report.</summary>
+    public static string Version => typeof(AgentHost).Assembly.GetName().Version?.ToString(3) ?? "0.0.0";
+
+    public VolumeDirectories? Volumes { get; init; }
+
+    public NetworkController? Network { get; init; }
+
+    public RecoveredPods? Recovered { get; init; }
+
+    public Func<NodePressure> Pressure { get; init; } = () => default;
+
+    public Action<Node> OnNodeChanged { get; init; } = _ => { };
+
+    /// <summary>Returns what the agent retains of an added or updated pod.</summary>
+    public Func<Pod, Pod> Trim { get; init; } = pod => pod;
+
+    /// <summary>Starts the work that does not wait for the API.</summary>
+    public Action? Start { get; init; }
+
+    public static StatusWriter CreateStatusWriter(
+        AgentOptions options, DeadlineQueue deadlines, IContainerRuntime runtime, ImmutableArray<NodeIdentity> nodes) =>
+        new(options.Client, deadlines, options.Time, runtime.Scheme, nodes[0].Address, runtime.AddressOf,
+            Math.Clamp(nodes.Length, PodReports.CountMax, 16 * PodReports.CountMax), options.Logger, options.Random);
+}

@@ -1,0 +1,165 @@
+using System.Collections.Immutable;
+using System.Net;
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Runtimes.Cri;
+using ControlPlane.Agent.Runtimes.Processes;
+using ControlPlane.Agent.Streams;
+using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Client.Http;
+using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Agent;
+
+/// <summary>Builds the parts of an agent that runs pods on this host. Use an instance only once.</summary>
+internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor tasks)
+{
+    private readonly KnownServers _servers = new(options.Servers, options.DataDirectory, options.OnServersKnown);
+    private ApiRelay? _relay;
+    private DateTimeOffset? _registeredAt;
+
+    public AgentParts Build(DeadlineQueue deadlines, string name, string address)
+    {
+        var (client, data, time, logger) = (options.Client, options.DataDirectory, options.Time, options.Logger);
+        var node = CreateIdentity(name, address);
+        var journal = new PodEventRecorder(client, time, name, logger);
+        var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
+        var sources = CreateSourceReader(journal);
+        var runtime = CreateRuntime(node, network, sources, journal);
+        var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
+        var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
+        var admitter = new PodAdmitter(client, name);
+        var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter);
+        var recovered = new RecoveredPods(runner, name, sources.CachedVolume, time, logger);
+        var meter = new ProcessMeter(runner, runtime, name, time);
+        var collector = CreateImageCollector();
+        List<IAsyncDisposable> owned = [meter, runner, probes, status, journal, runtime];
+        if (client is HttpResourceClient { Connection: var connection })
+        {
+            owned.Add(_relay = new(data, () => _servers.All.Prepend(connection.CurrentServer), time, logger));
+        }
+
+        return new([node], runtime, runner, journal, meter, _servers, [.. owned])
+        {
+            Volumes = new(data),
+            Network = new(client, network, time, options.Random, logger),
+            Recovered = recovered,
+            Pressure = () => NodePressure.Of(data) with { Limitations = runtime.Limitations },
+            OnNodeChanged = latest =>
+            {
+                _registeredAt = latest.Metadata.CreationTimestamp;
+                network.OnNodeChanged(latest);
+                admitter.OnNodeChanged(latest);
+            },
+            Start = () =>
+            {
+                _relay?.Resume();
+                recovered.Recover(runtime.PersistedPods());
+                tasks.Run("pod-recovery", stopping => recovered.RunAsync(options.ConfirmationTimeout, stopping));
+                tasks.Every("image-gc", ImageCollector.Interval, collector.Collect);
+                new EvictionManager(runner, meter, data, options.FreeMinBytes, tasks, logger).Start();
+                new StorageLimitMonitor(runner, runtime, Path.GetFullPath(data), time, tasks).Start();
+                var refresher = new VolumeRefresher(
+                    () => runner.Actors, Path.GetFullPath(data), sources, () => GetHostInfo(node), journal, time);
+                tasks.Run("volume-refresh", refresher.RunAsync);
+            },
+        };
+    }
+
+    private NodeIdentity CreateIdentity(string name, string address)
+    {
+        var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
+        var capacity = options.Capacity ?? HostInspector.Capacity(options.DataDirectory);
+        return new(name, address, capacity, HostInspector.SystemInfo(runtime, AgentParts.Version), CreateLabels())
+        {
+            Taints = options.Taints,
+        };
+    }
+
+    private CachingSourceReader CreateSourceReader(IPodEventRecorder journal)
+    {
+        string CacheOf(Pod pod) => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources");
+        bool HasRun(Pod pod) => new PodDirectory(options.DataDirectory, pod.Metadata.Uid).HasRun();
+        return new(new ApiSourceReader(options.Client), CacheOf, options.Time)
+        {
+            Tokens = options.Client is HttpResourceClient http
+                ? new(http.Connection, CacheOf, HasRun, journal, options.Time) : null,
+        };
+    }
+
+    private IHostRuntime CreateRuntime(
+        NodeIdentity node, HostNetworking network, ISourceReader sources, IPodEventRecorder journal) =>
+        options.Runtime == AgentRuntime.Oci
+            ? new OciRuntime(
+                options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(node), sources, journal, tasks,
+                network, options.Time, options.LogSizeMaxBytes, CreateRegistryInvoker())
+            : new ProcessRuntime(
+                options.DataDirectory, options.HiddenDirectories, () => GetHostInfo(node), sources, tasks,
+                options.Time, options.LogSizeMaxBytes, CreateImageContainers(sources, journal), network);
+
+    private HostInfo GetHostInfo(NodeIdentity node)
+    {
+        var server = options.Client is HttpResourceClient http
+            ? http.Connection.CurrentServer : _servers.All.FirstOrDefault();
+        var allocatable = node.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
+
+        // The margins allow for clock skew between servers, and between them and this host.
+        var installedAt = new DateTimeOffset(File.GetLastWriteTimeUtc(AgentId.PathIn(options.DataDirectory)));
+        return new(node.Name, node.Address, server?.Host, server?.Port, allocatable)
+        {
+            OpenApiRelay = _relay is not null && server?.Scheme == Uri.UriSchemeHttps ? _relay.Open : null,
+            HasApiEndpoints = _servers.All.Any(
+                known => known is { HostNameType: UriHostNameType.IPv4, Host: not "0.0.0.0" }),
+            InstalledAt = new[] { installedAt.AddMinutes(-5), _registeredAt?.AddSeconds(-5) }.Max(),
+        };
+    }
+
+    private ImageCollector CreateImageCollector()
+    {
+        var disk = new DriveInfo(Path.GetFullPath(options.DataDirectory));
+        return new(
+            new(options.DataDirectory, options.Time), () => PodDirectory.LayerReferenceFiles(options.DataDirectory),
+            () => (double)disk.AvailableFreeSpace / disk.TotalSize, options.Logger);
+    }
+
+    private NativeContainers CreateImageContainers(ISourceReader sources, IPodEventRecorder journal)
+    {
+        var store = new ImageStore(options.DataDirectory, options.Time);
+        store.CleanUpStaging();
+        var http = CreateRegistryInvoker();
+        var puller = new ImagePuller(store, new(http, options.Registries, options.Time));
+        var use = options.Runtime switch
+        {
+            AgentRuntime.Images => ImageUse.Always,
+            AgentRuntime.Auto => ImageUse.WherePossible,
+            _ => ImageUse.Never,
+        };
+        return new(new(use, new(ContainerSupport.UnsupportedReason)),
+            store, new(puller, sources, journal, options.Time), journal);
+    }
+
+    private HttpMessageInvoker CreateRegistryInvoker() =>
+        new(options.Client is HttpResourceClient http
+            ? new ClusterRegistryHandler(http.Connection)
+            : RegistryClient.CreateHandler());
+
+    private ImmutableDictionary<string, string> CreateLabels()
+    {
+        var runtime = options.Runtime == AgentRuntime.Oci ? "oci"
+            : options.Runtime is AgentRuntime.Auto or AgentRuntime.Images
+                && ContainerSupport.UnsupportedReason() is null ? "images"
+            : "process";
+
+        // Set the rootless label even if false: labels that the agent omits are not removed from the node.
+        return options.Labels.SetItem(RuntimeLabels.Runtime, runtime)
+            .SetItem(RuntimeLabels.Rootless, Rootless.IsActive ? "true" : "false");
+    }
+}

@@ -1,0 +1,31 @@
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Client.Http;
+using ControlPlane.Platform;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace ControlPlane.Tests.Platform;
+
+public sealed class HttpTests
+{
+    [Fact]
+    public void A_handler_requires_a_trust_that_downloads_nothing()
+    {
+        Assert.Throws<ArgumentException>(() => HttpHandlers.Create(new(), ProxyPolicy.Direct));
+        Assert.Throws<ArgumentException>(
+            () => HttpHandlers.Create(new() { CertificateChainPolicy = new() }, ProxyPolicy.Direct));
+        using var handler = HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct);
+        Assert.Equal((false, false, false), (handler.UseProxy, handler.UseCookies, handler.AllowAutoRedirect));
+    }
+
+    [Fact]
+    public async Task A_taken_port_is_recognized_by_its_error_code()
+    {
+        using var other = PortGuard.Bind(new(IPAddress.Loopback, 0), SocketType.Stream);
+        other.Listen();
+        await using var app = WebServers.CreateBuilder(
+            NullLoggerFactory.Instance, TimeSpan.Zero, kestrel => kestrel.Listen(other.LocalEndPoint!)).Build();
+        Assert.True(WebServers.IsPortInUse(await Assert.ThrowsAsync<IOException>(() => app.StartAsync())));
+        Assert.False(WebServers.IsPortInUse(new IOException("the file is in use")));
+    }
+}
