@@ -5,6 +5,7 @@ using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
 using ControlPlane.Dashboard.Login;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -31,9 +32,11 @@ public static class DashboardEndpoints
     public static IEndpointRouteBuilder MapDashboard(this IEndpointRouteBuilder routes,
         DashboardSources sources, IDashboardLogin login, TimeProvider time, CancellationToken stopping)
     {
-        var cluster = new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, stopping);
-        var renderer = new PageRenderer(
-            routes.ServiceProvider, routes.ServiceProvider.GetRequiredService<ILoggerFactory>(), time);
+        var logging = routes.ServiceProvider.GetRequiredService<ILoggerFactory>();
+        var tasks = new TaskSupervisor(logging.CreateLogger("dashboard"), time);
+        stopping.Register(() => tasks.CancelAsync());
+        var cluster = new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, tasks);
+        var renderer = new PageRenderer(routes.ServiceProvider, logging, time);
         var revisions = new RevisionTimes();
         var clock = time.CreateTimer(_ =>
         {

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Informers;
@@ -27,7 +26,6 @@ public sealed class Informer
     private ImmutableArray<Action<CacheChange>> _handlers = [];
     private volatile ObjectCache _cache;
     private bool _isDelivering;
-    private bool _hasProgressed;
 
     // Completed when the cache advances. Null if no caller is waiting.
     private TaskCompletionSource? _advanced;
@@ -139,53 +137,34 @@ public sealed class Informer
     /// </summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        var mustList = true;
-        var failures = 0;
-        while (!cancellationToken.IsCancellationRequested)
+        var stream = new ListWatch(_backoff, _time, _random)
         {
-            var started = _time.GetTimestamp();
-            _hasProgressed = false;
-            try
-            {
-                if (mustList)
-                {
-                    await ListAsync(cancellationToken);
-                    mustList = false;
-                    _synced.TrySetResult();
-                }
-
-                await WatchAsync(cancellationToken);
-            }
-            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-            {
-                return;
-            }
-            catch (Exception interrupted) when (!_isDelivering && interrupted is not InvariantViolationException)
-            {
-                mustList |= interrupted is ApiException { Status.Code: 410 };
-                OnInterrupted?.Invoke(interrupted);
-            }
-
-            // Reset the backoff only after an event or a long-lived watch. Otherwise a successful list followed by an
-            // immediately failing watch would become a busy loop.
-            failures = _hasProgressed || _time.GetElapsedTime(started) >= _backoff.Cap ? 0 : failures + 1;
-            if (failures > 0 && !await WaitAsync(_backoff.After(failures, _random.NextDouble()), cancellationToken))
-            {
-                return;
-            }
+            IsRetryable = error => !_isDelivering && error is not InvariantViolationException,
+            OnInterrupted = OnInterrupted,
+        };
+        try
+        {
+            await stream.RunAsync(
+                () => ListAsync(cancellationToken), _ => WatchAsync(stream, cancellationToken), cancellationToken);
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            return;
         }
     }
 
-    private async Task ListAsync(CancellationToken cancellationToken)
+    private async Task<long> ListAsync(CancellationToken cancellationToken)
     {
         // Indexing more can take seconds, which is too long to block a thread of the pool.
         const int InlineItemsMax = 4000;
         var list = await _client.ListAsync(Resource, _query, cancellationToken);
         if (list.Items.Count <= InlineItemsMax) Replace(list);
         else await Task.Factory.StartNew(() => Replace(list), TaskCreationOptions.LongRunning);
+        _synced.TrySetResult();
+        return list.Revision;
     }
 
-    private async Task WatchAsync(CancellationToken cancellationToken)
+    private async Task WatchAsync(ListWatch stream, CancellationToken cancellationToken)
     {
         var batch = new List<WatchEvent>();
         await using var events = _client.WatchAsync(Resource, _query, _cache.Revision, cancellationToken)
@@ -204,7 +183,7 @@ public sealed class Informer
 
             try
             {
-                Apply(batch);
+                Apply(stream, batch);
             }
             catch
             {
@@ -218,7 +197,7 @@ public sealed class Informer
             hasMoved = await next;
         }
 
-        Apply(batch);
+        Apply(stream, batch);
     }
 
     private void Replace(ResourceList list)
@@ -244,9 +223,9 @@ public sealed class Informer
         Publish(after, changes);
     }
 
-    private void Apply(List<WatchEvent> batch)
+    private void Apply(ListWatch stream, List<WatchEvent> batch)
     {
-        _hasProgressed |= batch.Count > 0;
+        if (batch.Count > 0) stream.Advance(batch[^1].Revision);
         var cache = new ObjectCache.Editor(_cache);
         var changes = new List<CacheChange>(batch.Count);
         foreach (var step in batch)
@@ -294,19 +273,6 @@ public sealed class Informer
         catch (Exception error) when (OnHandlerFailed is not null)
         {
             OnHandlerFailed(change, error);
-        }
-    }
-
-    private async Task<bool> WaitAsync(TimeSpan delay, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await Task.Delay(delay, _time, cancellationToken);
-            return true;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
         }
     }
 

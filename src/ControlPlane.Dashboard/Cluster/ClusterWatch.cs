@@ -4,6 +4,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
+using ControlPlane.Client.Informers;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Dashboard.Cluster;
 
@@ -13,7 +16,10 @@ namespace ControlPlane.Dashboard.Cluster;
 /// </summary>
 internal sealed class ClusterWatch
 {
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DiscoveryInterval = TimeSpan.FromSeconds(1);
+
+    // The client is in process, so retries are cheap.
+    private static readonly Backoff Retries = Backoff.Connections with { Cap = TimeSpan.FromSeconds(1) };
 
     // All viewers share one snapshot. It is rebuilt no sooner than this multiple of its build time.
     private const int CooldownFactor = 40;
@@ -24,10 +30,12 @@ internal sealed class ClusterWatch
     private readonly IResourceClient _client;
     private readonly IServerAccess _server;
     private readonly TimeProvider _time;
-    private readonly CancellationToken _stopping;
+    private readonly TaskSupervisor _tasks;
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem> _items = new();
     private readonly Func<ResourceRegistry> _kinds;
-    private readonly Task _running;
+
+    // The kinds that have a watch. Each task completes with the kind's first list.
+    private readonly ConcurrentDictionary<string, Task> _watched = new();
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _snapshotLock = new();
     private volatile FailingWebhook[] _webhooks = [];
@@ -39,10 +47,10 @@ internal sealed class ClusterWatch
     /// <param name="kinds">Returns the kinds that are currently served.</param>
     public ClusterWatch(
         IResourceClient client, Func<ResourceRegistry> kinds, IServerAccess server, TimeProvider time,
-        CancellationToken stopping)
+        TaskSupervisor tasks)
     {
-        (_client, _kinds, _server, _time, _stopping) = (client, kinds, server, time, stopping);
-        _running = Task.Run(WatchKindsAsync);
+        (_client, _kinds, _server, _time, _tasks) = (client, kinds, server, time, tasks);
+        tasks.Run("dashboard-kinds", stopping => Task.Run(() => WatchKindsAsync(stopping)));
     }
 
     /// <summary>
@@ -50,7 +58,7 @@ internal sealed class ClusterWatch
     /// cluster.
     /// </summary>
     public Task WhenListedAsync(CancellationToken cancellationToken) =>
-        Task.WhenAny(_running, _listed.Task).Unwrap().WaitAsync(cancellationToken);
+        _listed.Task.WaitAsync(_tasks.Stopping).WaitAsync(cancellationToken);
 
     /// <summary>The number of watched objects.</summary>
     public int Count => _items.Count;
@@ -89,21 +97,18 @@ internal sealed class ClusterWatch
         };
     }
 
-    private async Task WatchKindsAsync()
+    private async Task WatchKindsAsync(CancellationToken stopping)
     {
-        var watches = new Dictionary<string, Task>();
-        while (!_stopping.IsCancellationRequested)
+        while (true)
         {
-            var lists = new List<Task>();
             foreach (var kind in WatchedKind.Among(_kinds()))
             {
-                if (watches.GetValueOrDefault(kind.Resource.QualifiedName) is { IsCompleted: false }) continue;
                 var listed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                var watch = watches[kind.Resource.QualifiedName] = WatchKindAsync(kind, listed);
-                lists.Add(Task.WhenAny(listed.Task, watch));
+                if (!_watched.TryAdd(kind.Resource.QualifiedName, listed.Task)) continue;
+                _tasks.Run("dashboard-watch", token => WatchKindAsync(kind, listed, token));
             }
 
-            await Task.WhenAll(lists);
+            await Task.WhenAll(_watched.Values).WaitAsync(stopping);
             if (!_server.FailingWebhooks.SequenceEqual(_webhooks))
             {
                 _webhooks = [.. _server.FailingWebhooks];
@@ -111,42 +116,38 @@ internal sealed class ClusterWatch
             }
 
             _listed.TrySetResult();
-            await WaitAsync();
+            await Task.Delay(DiscoveryInterval, _time, stopping);
         }
-
-        await Task.WhenAll(watches.Values);
     }
 
-    private async Task WatchKindAsync(WatchedKind kind, TaskCompletionSource listed)
+    private async Task WatchKindAsync(WatchedKind kind, TaskCompletionSource listed, CancellationToken stopping)
     {
-        while (!_stopping.IsCancellationRequested && _kinds().All.Contains(kind.Resource))
+        var stream = new ListWatch(Retries, _time, Random.Shared)
         {
-            try
+            IsRetryable = error => error is ApiException || ListWatch.IsTransient(error),
+            IsNeeded = () => _kinds().All.Contains(kind.Resource),
+        };
+        try
+        {
+            await stream.RunAsync(_client, kind.Resource, kind.Query, list =>
             {
-                var list = await _client.ListAsync(kind.Resource, kind.Query, _stopping);
                 Replace(kind, list.Items);
                 listed.TrySetResult();
-                await foreach (var step in _client.WatchAsync(kind.Resource, kind.Query, list.Revision, _stopping))
-                {
-                    if (step.Object is not { } item) continue;
-                    if (step.Type == WatchEventType.Deleted) _items.TryRemove(item.Key, out _);
-                    else _items[item.Key] = Stamped(kind.Read(item));
-                    Interlocked.Increment(ref _version);
-                }
-            }
-            catch (Exception interruption)
-                when (interruption is ApiException or IOException or HttpRequestException or TimeoutException)
+            }, (type, item) =>
             {
-                // A leader election is in progress or the revision has expired. Keep the current data and relist.
-                await WaitAsync();
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
+                if (type == WatchEventType.Deleted) _items.TryRemove(item.Key, out _);
+                else _items[item.Key] = Stamped(kind.Read(item));
+                Interlocked.Increment(ref _version);
+            }, stopping);
+        }
+        finally
+        {
+            // A kind that cannot be read must not block every page.
+            listed.TrySetResult();
         }
 
         Replace(kind, []);
+        _watched.TryRemove(kind.Resource.QualifiedName, out _);
     }
 
     // An EndpointSlice does not record when it lost its last endpoint.
@@ -163,17 +164,5 @@ internal sealed class ClusterWatch
 
         foreach (var item in items) _items[item.Key] = kind.Read(item);
         Interlocked.Increment(ref _version);
-    }
-
-    private async Task WaitAsync()
-    {
-        try
-        {
-            await Task.Delay(RetryInterval, _time, _stopping);
-        }
-        catch (OperationCanceledException)
-        {
-            // The caller's loop checks for cancellation.
-        }
     }
 }

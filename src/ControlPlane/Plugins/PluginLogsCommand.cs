@@ -1,9 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Cli;
-using ControlPlane.Client.Http;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
 using ControlPlane.Server.Messages;
@@ -13,8 +11,6 @@ namespace ControlPlane.Plugins;
 /// <summary><c>controlplane plugin logs</c>.</summary>
 internal static class PluginLogsCommand
 {
-    private static readonly TimeSpan ReconnectDelay = TimeSpan.FromSeconds(1);
-
     public static CommandWithExamples Create(Terminal terminal)
     {
         var name = PluginLookup.NameArgument();
@@ -66,28 +62,20 @@ internal static class PluginLogsCommand
         CancellationToken cancellationToken)
     {
         var query = PluginLogSegment.QueryFor(plugin);
-        while (true)
+        var stream = CommandWatch.Create(terminal);
+        await stream.RunAsync(async () =>
         {
-            try
+            var found = await client.ListAsync(Secret.Resource, query, cancellationToken);
+            PluginLogSegment.In(found.Items).ForEach(Print);
+            if (await PluginArchive.FindHeadAsync(client, plugin, cancellationToken) is null) stream.Stop();
+            return found.Revision;
+        }, from => stream.DeliverAsync(client.WatchAsync(Secret.Resource, query, from, cancellationToken),
+            (type, item) =>
             {
-                var found = await client.ListAsync(Secret.Resource, query, cancellationToken);
-                PluginLogSegment.In(found.Items).ForEach(Print);
-                if (await PluginArchive.FindHeadAsync(client, plugin, cancellationToken) is null) break;
-                await foreach (var change in
-                    client.WatchAsync(Secret.Resource, query, found.Revision, cancellationToken))
-                {
-                    if (change.Type == WatchEventType.Deleted) break;
-                    if (change.Object is { } item && PluginLogSegment.Of(item) is { } segment) Print(segment);
-                }
-            }
-            catch (Exception error)
-                when (error is ServerUnreachableException or ApiException { Status.Code: 410 or >= 500 })
-            {
-                terminal.Error.WriteLine($"reconnecting: {error.Message}");
-                await Task.Delay(ReconnectDelay, cancellationToken);
-            }
-        }
-
+                // List again, to find out whether the plug-in is gone.
+                if (type == WatchEventType.Deleted) stream.Revision = null;
+                else if (PluginLogSegment.Of(item) is { } segment) Print(segment);
+            }), cancellationToken);
         terminal.Error.WriteLine($"{plugin} was removed");
 
         void Print(PluginLogSegment segment)

@@ -14,8 +14,6 @@ internal static class RunFollower
 {
     private const int LogLineCount = 10;
 
-    private static readonly TimeSpan ReconnectDelay = TimeSpan.FromSeconds(1);
-
     /// <exception cref="CommandException">The run failed or was deleted.</exception>
     public static async Task RunAsync(IResourceClient client, ILogSource logs, ResourceObject latest,
         Terminal terminal, CancellationToken cancellationToken)
@@ -66,42 +64,16 @@ internal static class RunFollower
     {
         var (key, printed) = (latest.Key, latest.As<WorkflowRun>().Status.Steps.ToHashSet());
         var query = new ListQuery(key.Namespace, FieldSelector: $"metadata.name={key.Name}");
+        var (stream, run) = (CommandWatch.Create(terminal), latest.As<WorkflowRun>());
         // Watch from the write itself, because a history limit can delete the run as soon as it ends.
-        long? revision = latest.ResourceVersion;
-        for (string? interruption = null; ; await Task.Delay(ReconnectDelay, cancellationToken))
-        {
-            try
-            {
-                if (revision is null)
-                {
-                    var list = await client.ListAsync(key.Resource, query, cancellationToken);
-                    if (Report(list.Items.SingleOrDefault()) is { IsFinished: true } listed) return listed;
-                    revision = list.Revision;
-                }
+        stream.Revision = latest.ResourceVersion;
+        await stream.RunAsync(client, key.Resource, query, list => Report(list.Items.SingleOrDefault()),
+            (type, item) => Report(type == WatchEventType.Deleted ? null : item), cancellationToken);
+        return run;
 
-                await foreach (var change in client.WatchAsync(key.Resource, query, revision.Value, cancellationToken))
-                {
-                    revision = change.Revision;
-                    if (change.Type == WatchEventType.Bookmark) continue;
-                    var run = Report(change.Type == WatchEventType.Deleted ? null : change.Object);
-                    if (run.IsFinished) return run;
-                }
-            }
-            catch (ApiException expired) when (expired.Status.Code == 410)
-            {
-                revision = null;
-            }
-            catch (Exception error) when (
-                error is IOException or ServerUnreachableException or ApiException { Status.Code: 429 or >= 500 })
-            {
-                if (interruption != error.Message) terminal.Error.WriteLine($"reconnecting: {error.Message}");
-                interruption = error.Message;
-            }
-        }
-
-        WorkflowRun Report(ResourceObject? item)
+        void Report(ResourceObject? item)
         {
-            var run = item?.As<WorkflowRun>() ?? throw new CommandException($"run {key.Name} was deleted");
+            run = item?.As<WorkflowRun>() ?? throw new CommandException($"run {key.Name} was deleted");
             foreach (var step in run.Status.Steps.Where(step => step is not { Phase: "Pending", Message: null }))
             {
                 if (!printed.Add(step)) continue;
@@ -110,7 +82,7 @@ internal static class RunFollower
                 terminal.Out.WriteLine(PrintableText.Of($"{name}  {step.Phase,-9}  {detail}".TrimEnd()));
             }
 
-            return run;
+            if (run.IsFinished) stream.Stop();
         }
     }
 }
