@@ -17,9 +17,6 @@ internal sealed record AgentParts(
     ImmutableArray<NodeIdentity> Nodes, IContainerRuntime Runtime, PodRunner Runner, IPodEventRecorder Journal,
     IUsageMeter Meter, KnownServers Servers, ImmutableArray<IAsyncDisposable> Owned)
 {
-    /// <summary>The version that nodes report.</summary>
-    public static string Version => typeof(AgentHost).Assembly.GetName().Version?.ToString(3) ?? "0.0.0";
-
     public VolumeDirectories? Volumes { get; init; }
 
     public NetworkController? Network { get; init; }

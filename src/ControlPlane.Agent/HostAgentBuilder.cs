@@ -78,7 +78,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
     {
         var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
         var capacity = options.Capacity ?? HostInspector.Capacity(options.DataDirectory);
-        return new(name, address, capacity, HostInspector.SystemInfo(runtime, AgentParts.Version), CreateLabels())
+        return new(name, address, capacity, HostInspector.SystemInfo(runtime, Product.Version), CreateLabels())
         {
             Taints = options.Taints,
         };

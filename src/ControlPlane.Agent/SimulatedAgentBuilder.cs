@@ -5,6 +5,7 @@ using ControlPlane.Agent.Runtimes.Simulation;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent;
 
@@ -13,7 +14,7 @@ internal static class SimulatedAgentBuilder
 {
     public static AgentParts Build(AgentOptions options, DeadlineQueue deadlines, string namePrefix, string address)
     {
-        var info = HostInspector.SystemInfo("simulated", AgentParts.Version);
+        var info = HostInspector.SystemInfo("simulated", Product.Version);
         var nodes = Enumerable.Range(0, options.SimulatedNodes).Select(index => new NodeIdentity(
             $"{namePrefix}-{index:d5}", address, options.SimulatedCapacity, info,
             SimulatedTopology.LabelsOf(index).SetItems(options.Labels))

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Resources;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Discovery;
 
@@ -22,8 +23,7 @@ internal static class DiscoveryDocuments
     {
         ["major"] = "1",
         ["minor"] = Minor,
-        ["gitVersion"] =
-            $"v1.{Minor}.0+controlplane-{typeof(DiscoveryDocuments).Assembly.GetName().Version?.ToString(3)}",
+        ["gitVersion"] = $"v1.{Minor}.0+controlplane-{Product.Version}",
         ["gitCommit"] = "",
         ["gitTreeState"] = "clean",
         ["buildDate"] = "1970-01-01T00:00:00Z",

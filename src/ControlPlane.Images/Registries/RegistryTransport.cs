@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Authentication;
 using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 
@@ -22,8 +23,7 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, ImageReference 
     // After the last byte of an upload, a registry verifies and replicates it.
     private static readonly TimeSpan CommitTimeout = TimeSpan.FromMinutes(10);
 
-    private static readonly ProductInfoHeaderValue UserAgent =
-        new("controlplane", typeof(RegistryTransport).Assembly.GetName().Version?.ToString(3));
+    private static readonly ProductInfoHeaderValue UserAgent = new("controlplane", Product.Version);
 
     /// <summary>Sends a request and returns the final response once its headers have arrived.</summary>
     /// <param name="authorization">Sent to the origin of <paramref name="url"/> only.</param>
