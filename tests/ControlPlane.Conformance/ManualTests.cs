@@ -12,6 +12,14 @@ namespace ControlPlane.Conformance;
 /// </summary>
 public sealed partial class ManualTests
 {
+    private const string RunningCluster = """
+        ```console
+        $ controlplane dev --runtime process
+        $ export KUBECONFIG=$PWD/.controlplane/kubeconfig
+        ```
+
+        """;
+
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
 
     [Theory]
@@ -47,6 +55,30 @@ public sealed partial class ManualTests
             (scratch, _) => BusyBoxImage.Build().Save(scratch["busybox.tar"], "busybox:latest"));
     }
 
+    [SlowFact(budgetSeconds: 120)]
+    public Task Users_are_added_and_revoked_as_the_page_shows() =>
+        RunAsync("docs/guides/users.md", Kubectl.Newest, edit: page => RunningCluster + page);
+
+    [SlowFact(budgetSeconds: 120)]
+    public Task Permissions_are_granted_as_the_page_shows() =>
+        RunAsync("docs/guides/permissions.md", Kubectl.Newest, edit: page => RunningCluster + page);
+
+    [SlowFact(budgetSeconds: 180)]
+    public Task Queues_get_the_shares_that_the_page_shows() => RunAsync("docs/guides/queues.md", Kubectl.Newest);
+
+    // PluginTests covers the same workflow in .ci/run.
+    [SlowFact(budgetSeconds: 300)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "plugins")]
+    public Task The_first_plug_in_runs_as_the_page_shows()
+    {
+        var port = Scratch.FreePorts(1)[0];
+        return RunAsync("docs/guides/plugins.md", Kubectl.Newest,
+            (_, environment) => environment["DOTNET_USE_POLLING_FILE_WATCHER"] = "1",
+            page => page.Replace("8090", $"{port}").Replace("  html: Hello", $"  html: Hello\n  port: {port}")
+                .Replace("$ dotnet watch run website.cs", "$ dotnet watch run website.cs &"));
+    }
+
     // It opens a fixed port on the node's address, so .ci/long.d/ingress gives it a network namespace.
     [SlowFact(budgetSeconds: 180)]
     [Trait("Suite", "Long")]
@@ -55,19 +87,20 @@ public sealed partial class ManualTests
 
     // The first command starts a server, and at most one other ends with an ampersand.
     private static async Task RunAsync(
-        string page, string version, Action<Scratch, Dictionary<string, string>>? prepare = null)
+        string page, string version, Action<Scratch, Dictionary<string, string>>? prepare = null,
+        Func<string, string>? edit = null)
     {
         var ports = Scratch.FreePorts(2);
         var text = Repository.Read(page).Replace(":8000", $":{ports[0]}").Replace(":8443", $":{ports[1]}");
-        var steps = ConsoleBlock().Matches(text)
+        var steps = ConsoleBlock().Matches(edit?.Invoke(text) ?? text)
             .SelectMany(block => Prompt().Split(block.Groups["text"].Value).Skip(1))
-            .Select(step => step.Split('\n', StringSplitOptions.RemoveEmptyEntries))
-            .Select(lines => (Command: lines[0], Output: lines[1..])).ToList();
+            .Select(ParseStep).ToList();
         Assert.Contains(steps, step => step.Command.StartsWith("kubectl ") && step.Output.Length > 0);
 
         using var scratch = new Scratch();
         var kubectl = await Kubectl.FindAsync(version, kubeconfig: "", scratch);
         Directory.CreateDirectory(scratch["bin"]);
+        Directory.CreateDirectory(scratch["home"]);
         File.CreateSymbolicLink(scratch["bin/kubectl"], kubectl.BinaryPath);
         File.CreateSymbolicLink(scratch["bin/controlplane"], BinaryProcess.BinaryPath);
         Directory.CreateSymbolicLink(scratch["manifests"], Path.Combine(Repository.Root, "manifests"));
@@ -105,17 +138,25 @@ public sealed partial class ManualTests
                     File.Copy(scratch["exports"], scratch["background"]);
                     background = BinaryProcess.Start(
                         "bash", scratch.DirectoryPath, environment, ["-c", $". ./background; exec {command[..^1]}"]);
+                    foreach (var line in output) await background.WaitForLineAsync(line, Deadline);
                     continue;
                 }
 
-                var finished = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, environment,
-                    ["-euo", "pipefail", "-c", $". ./exports; trap 'export -p >exports' EXIT; {command}"], Deadline);
+                // These show a state that controllers reach after the previous command has returned.
+                var isPolled = command.StartsWith("kubectl get ") || command.StartsWith("curl http://127.0.0.1:");
+                var script = $". ./exports; trap 'export -p >exports' EXIT; {command}";
+                var finished = await Eventually.BecomesAsync(
+                    () => BinaryProcess.RunAsync(
+                        "bash", scratch.DirectoryPath, environment, ["-euo", "pipefail", "-c", script], Deadline),
+                    result => !isPolled || MissingLine(output, result.Output) is null, Deadline / 2);
                 Assert.True(finished.ExitCode == 0, $"{command}: {finished}");
                 AssertPrints(command, output, finished.Output);
             }
         }
         finally
         {
+            // `dotnet watch` leaves its child running when it is killed.
+            background?.KillTree();
             if (background is not null) await background.DisposeAsync();
         }
 
@@ -123,16 +164,27 @@ public sealed partial class ManualTests
         Assert.Equal(0, await dev.WaitForExitAsync(Deadline));
     }
 
-    // An ellipsis matches any text. Ports and column widths may differ.
+    // A command is one line without its comment, or extends to the end of its here-document.
+    private static (string Command, string[] Output) ParseStep(string step)
+    {
+        var lines = step.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        lines[0] = lines[0].Split("  # ")[0].TrimEnd();
+        var count = lines[0].EndsWith("<<EOF") ? Array.IndexOf(lines, "EOF") + 1 : 1;
+        return (string.Join('\n', lines[..count]), lines[count..]);
+    }
+
     private static void AssertPrints(string command, string[] expected, string actual)
     {
+        var missing = MissingLine(expected, actual);
+        Assert.True(missing is null, $"`{command}` did not print \"{missing}\", but:\n{actual}");
+    }
+
+    // An ellipsis matches any text. Ports and column widths may differ.
+    private static string? MissingLine(string[] expected, string actual)
+    {
         var lines = actual.Split('\n').Select(Normalize).ToList();
-        foreach (var line in expected)
-        {
-            var pattern = $"^{Regex.Escape(Normalize(line)).Replace("…", ".*")}$";
-            Assert.True(lines.Exists(printed => Regex.IsMatch(printed, pattern)),
-                $"`{command}` did not print \"{line}\", but:\n{actual}");
-        }
+        return expected.FirstOrDefault(line =>
+            !lines.Exists(printed => Regex.IsMatch(printed, $"^{Regex.Escape(Normalize(line)).Replace("…", ".*")}$")));
 
         static string Normalize(string line) =>
             LoopbackAddress().Replace(string.Join(' ', line.Split(' ', StringSplitOptions.RemoveEmptyEntries)), "HOST");
