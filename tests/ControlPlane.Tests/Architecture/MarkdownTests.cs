@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>Checks the links of all Markdown files, and the headers and index of the ADRs.</summary>
+/// <summary>Checks the links of all Markdown files, the indexes, and the ADRs.</summary>
 public sealed partial class MarkdownTests
 {
     private const string AdrDirectory = "docs/internals/adr";
@@ -52,6 +52,20 @@ public sealed partial class MarkdownTests
             var number = name[..4].TrimStart('0');
             Assert.Matches($@"\A# ADR {number}: .+\n\n", Repository.Read($"{AdrDirectory}/{name}"));
             Assert.True(index.Contains($"]({name})"), $"add {name} to {AdrDirectory}/README.md");
+        });
+    }
+
+    [Fact]
+    public void Every_page_is_in_the_index_of_its_directory_or_of_the_manual()
+    {
+        var pages = Repository.Files("docs", ".md").Where(path => path != "docs/README.md").ToList();
+        Assert.NotEmpty(pages);
+        Assert.All(pages, page =>
+        {
+            var local = $"{Path.GetDirectoryName(page)}/README.md";
+            var index = local != page && pages.Contains(local) ? local : "docs/README.md";
+            var link = Path.GetRelativePath(Path.GetDirectoryName(index)!, page);
+            Assert.True(Repository.Read(index).Contains($"]({link})"), $"add {link} to {index}");
         });
     }
 
