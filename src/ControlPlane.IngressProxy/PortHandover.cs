@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Ingresses;
 namespace ControlPlane.IngressProxy;
 
 /// <summary>
-/// Passes listening sockets from a node's proxy to its successor, so that a port and its backlog never close (ADR 130).
+/// Passes listening sockets from a node's proxy to its successor, so that a port and its backlog never close (ADR 100).
 /// A proxy that serves has an abstract Unix socket, which the agent also takes as the sign that it is ready. Only
 /// processes of the same user can use it.
 /// </summary>

@@ -12,7 +12,7 @@ public sealed class GcSettingsTests
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1, null);
 
-        // Server GC has one such thread per heap, and workstation GC has none (ADR 63).
+        // Server GC has one such thread per heap, and workstation GC has none (ADR 58).
         var threads = Directory.GetDirectories($"/proc/{group.Server(0).Id}/task");
         Assert.Single(threads, thread => NameOf(thread) == ".NET Server GC");
     }

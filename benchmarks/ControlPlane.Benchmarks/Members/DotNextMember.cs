@@ -5,7 +5,7 @@ using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 namespace ControlPlane.Benchmarks.Members;
 
 /// <summary>
-/// The baseline: DotNext.Net.Cluster over TCP with its write-ahead log and a dictionary as the state (ADR 0001).
+/// The baseline: DotNext.Net.Cluster over TCP with its write-ahead log and a dictionary as the state (ADR 1).
 /// </summary>
 internal sealed class DotNextMember : IMember
 {

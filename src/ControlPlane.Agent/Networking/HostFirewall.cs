@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds.Nodes;
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>
-/// Allows pod traffic through a host firewall whose policy is DROP, as set up by Docker and ufw (ADR 57). A packet must
+/// Allows pod traffic through a host firewall whose policy is DROP, as set up by Docker and ufw (ADR 48). A packet must
 /// be accepted by every table, so a rule in the agent's own table would not help.
 /// </summary>
 /// <remarks>Operates in the calling thread's network namespace.</remarks>

@@ -76,7 +76,7 @@ internal sealed class NodeOwnership(IResourceClient client, TimeProvider time, I
         return false;
     }
 
-    // In a large cluster, an agent rarely renews its Lease unless the leader sees the Lease modified (ADR 53).
+    // In a large cluster, an agent rarely renews its Lease unless the leader sees the Lease modified (ADR 10).
     private async Task TouchAsync(string node, CancellationToken cancellationToken)
     {
         var now = Timestamps.FormatMicro(time.GetUtcNow());

@@ -92,7 +92,7 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
     }
 
     /// <summary>
-    /// Records that the leader accepted a heartbeat in place of Lease renewals (ADR 53). Thread-safe.
+    /// Records that the leader accepted a heartbeat in place of Lease renewals (ADR 10). Thread-safe.
     /// </summary>
     public void OnHeartbeatAck(BeatAnswer response)
     {

@@ -5,7 +5,7 @@ namespace ControlPlane.Agent.Streams;
 
 /// <summary>
 /// The interval at which an agent asks for new servers and keys. It grows with the cluster, like the interval of Lease
-/// renewals (ADR 53). Thread-safe.
+/// renewals (ADR 10). Thread-safe.
 /// </summary>
 public sealed class PollInterval
 {

@@ -21,7 +21,7 @@ internal static class BuiltInGrants
     private static readonly ImmutableArray<PolicyRule> Agents =
     [
         Rule("update patch get", "", "pods/status"),
-        // Agents route traffic to pods on other nodes and to Services (ADR 50).
+        // Agents route traffic to pods on other nodes and to Services (ADR 48).
         Rule("get list watch", "", "pods persistentvolumes nodes services"),
         Rule("get list watch", "discovery.k8s.io", "endpointslices"),
         // NetworkPolicies select peers by the labels of their namespaces.

@@ -8,7 +8,7 @@ namespace ControlPlane.ApiServer.Pki;
 /// <summary>
 /// The client certificate with which a server vouches for users at aggregated APIs, and its CA. Whoever has such a
 /// certificate can claim to be anyone there, so this CA signs nothing else. Its key is derived from the cluster CA's,
-/// and is therefore the same on every server (ADR 90). Thread-safe.
+/// and is therefore the same on every server (ADR 87). Thread-safe.
 /// </summary>
 public sealed class FrontProxyIdentity
 {

@@ -2,7 +2,7 @@ using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Pki;
 
-/// <summary>Issues join tokens and node certificates with the CA's key (ADR 19).</summary>
+/// <summary>Issues join tokens and node certificates with the CA's key (ADR 6).</summary>
 /// <param name="authority">Returns the active CA.</param>
 /// <param name="keyFor">Returns the current secret key for a purpose.</param>
 public sealed class NodeAuthority(Func<CertificateAuthority> authority, Func<string, byte[]> keyFor, TimeProvider time)

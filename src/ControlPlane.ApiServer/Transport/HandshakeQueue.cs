@@ -5,7 +5,7 @@ namespace ControlPlane.ApiServer.Transport;
 
 /// <summary>
 /// Connection middleware that starts only a few TLS handshakes per pass through the thread pool's queue. Each takes
-/// milliseconds of CPU, so a reconnect storm would otherwise delay Raft's heartbeats by seconds (ADR 117).
+/// milliseconds of CPU, so a reconnect storm would otherwise delay Raft's heartbeats by seconds (ADR 60).
 /// </summary>
 internal sealed class HandshakeQueue(int concurrency, TimeProvider time)
 {

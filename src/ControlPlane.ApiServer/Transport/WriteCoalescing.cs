@@ -6,7 +6,7 @@ namespace ControlPlane.ApiServer.Transport;
 
 /// <summary>
 /// Connection middleware that merges the flushes of an HTTP/2 connection. Kestrel flushes after each stream's frame,
-/// which costs a TLS record and a system call per watcher and event (ADR 117).
+/// which costs a TLS record and a system call per watcher and event (ADR 60).
 /// </summary>
 internal static class WriteCoalescing
 {

@@ -56,7 +56,7 @@ internal sealed class HeartbeatTracker : IController
         _options.Heartbeats?.SetTarget(null);
     }
 
-    /// <summary>Accepts a heartbeat in place of Lease renewals (ADR 53).</summary>
+    /// <summary>Accepts a heartbeat in place of Lease renewals (ADR 10).</summary>
     /// <returns>Null if the cluster is small enough for every node to renew its Lease.</returns>
     public BeatAnswer? OnHeartbeat(NodeBeat heartbeat)
     {

@@ -3,7 +3,7 @@ namespace ControlPlane.Raft.Membership;
 /// <summary>Plans the transition between two configurations.</summary>
 /// <remarks>
 /// Uses a single step if all majorities overlap, which is cheaper and covers most operations. Otherwise uses a joint
-/// configuration, which the leader leaves once it is committed (Raft §6). See ADR 0011.
+/// configuration, which the leader leaves once it is committed (Raft §6). See ADR 11.
 /// </remarks>
 internal static class ConfigurationChange
 {

@@ -10,7 +10,7 @@ namespace ControlPlane.Replica.Codecs;
 /// docs/internals/formats/commands.md.
 /// </summary>
 /// <remarks>
-/// Also decodes the single-proposal form that predates ADR 0016, <c>[origin, incarnation, sequence, oldest open,
+/// Also decodes the single-proposal form that predates ADR 16, <c>[origin, incarnation, sequence, oldest open,
 /// command]</c>. The field count distinguishes the two.
 /// </remarks>
 internal static class ProposalCodec

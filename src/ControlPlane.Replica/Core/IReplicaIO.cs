@@ -17,7 +17,7 @@ internal interface IReplicaIO
     void Persist(LogWrite write);
 
     /// <summary>
-    /// Returns true if proposals should wait for a larger batch because the CPUs are saturated (ADR 62). In that case
+    /// Returns true if proposals should wait for a larger batch because the CPUs are saturated (ADR 16). In that case
     /// <see cref="ReplicaInput.FlushProposals"/> follows. If it is lost, the next tick flushes them.
     /// </summary>
     bool TryDeferFlush();

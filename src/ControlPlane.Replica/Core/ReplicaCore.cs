@@ -360,7 +360,7 @@ internal sealed class ReplicaCore
 
     /// <summary>
     /// Batches all queued proposals into one entry, so that the log, the disk and the peers handle one item per
-    /// iteration (ADR 0016).
+    /// iteration (ADR 16).
     /// </summary>
     private void FlushProposals()
     {

@@ -5,7 +5,10 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Server.Hosting;
 
-/// <summary>Adapts the client library's YAML support for the API server (ADR 5).</summary>
+/// <summary>
+/// Adapts the client library's YAML support for the API server. It is injected, because the pure Api project takes no
+/// packages, and ApiServer does not reference Client.
+/// </summary>
 internal sealed class YamlCodec : IYamlCodec
 {
     public JsonNode? Decode(ReadOnlySpan<byte> utf8, ISet<(string Key, long Line)> repeatedKeys)

@@ -7,7 +7,7 @@ using ControlPlane.Replica.Hosting;
 namespace ControlPlane.Server.Security;
 
 /// <summary>
-/// Keeps one server's keys and revocations in step with the others' (ADR 111). Each server reports the version of its
+/// Keeps one server's keys and revocations in step with the others' (ADR 87). Each server reports the version of its
 /// keyring in the store, and any server with a newer one delivers it.
 /// </summary>
 internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedStore store)

@@ -9,7 +9,7 @@ using ControlPlane.ApiServer.Pki;
 namespace ControlPlane.Server.Security;
 
 /// <summary>
-/// The keys that the servers share, and the state of their rotation: prepare, activate, retire (ADR 111). Immutable.
+/// The keys that the servers share, and the state of their rotation: prepare, activate, retire (ADR 87). Immutable.
 /// </summary>
 internal sealed class Keyring
 {

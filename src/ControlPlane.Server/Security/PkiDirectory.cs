@@ -82,7 +82,7 @@ internal sealed class PkiDirectory
     /// <summary>Authenticates dashboard users.</summary>
     public DashboardLogin Dashboard { get; }
 
-    /// <summary>Authenticates the server to aggregated APIs (ADR 90).</summary>
+    /// <summary>Authenticates the server to aggregated APIs (ADR 87).</summary>
     public FrontProxyIdentity FrontProxy { get; }
 
     /// <summary>The trusted CAs, the active one first.</summary>

@@ -1,6 +1,6 @@
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>DotNext.Net.Cluster behind the etcd KV service, to keep the findings of ADR 0001 reproducible.</summary>
+/// <summary>DotNext.Net.Cluster behind the etcd KV service, to keep the findings of ADR 1 reproducible.</summary>
 internal sealed class DotNextTarget : ITarget
 {
     public string Name => "dotnext";

@@ -20,7 +20,7 @@ internal enum ImageUse
 }
 
 /// <summary>
-/// Decides whether a pod runs as containers or as host processes (ADR 56). Pod failures never change the decision: a
+/// Decides whether a pod runs as containers or as host processes (ADR 45). Pod failures never change the decision: a
 /// failed image pull does not fall back to a host process.
 /// </summary>
 /// <param name="use">The default for pods without the annotation.</param>

@@ -9,7 +9,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.Replica.Core;
 
-/// <summary>Tests the batching of proposals into one entry (ADR 0016).</summary>
+/// <summary>Tests the batching of proposals into one entry (ADR 16).</summary>
 public sealed class SharedEntryTests
 {
     [Fact]
