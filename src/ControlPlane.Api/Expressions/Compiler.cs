@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Patterns;
+using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Api.Expressions;
 
@@ -250,7 +251,7 @@ internal sealed class Compiler
         }
 
         if (_isStrict && call is { Receiver: null, Arguments: [LiteralSyntax { Value: string text }] }
-            && ((call.Name == "duration" && !CelTimeFormat.TryReadDuration(text, out _))
+            && ((call.Name == "duration" && !GoDuration.TryParse(text, out _))
                 || (call.Name == "timestamp" && !Timestamps.TryParse(text, out _))))
         {
             return Fail(call, $"invalid {call.Name} argument: write it as in duration('1h30m') or"

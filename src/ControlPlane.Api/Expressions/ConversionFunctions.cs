@@ -55,7 +55,7 @@ internal static class ConversionFunctions
         Function.Of<string>("bytes(string) -> bytes", text => Utf8.GetBytes(text)),
         Function.Of<TimeSpan>("duration(duration) -> duration", duration => duration),
         Function.Of<string>("duration(string) -> duration", text =>
-            CelTimeFormat.TryReadDuration(text, out var duration) ? duration : ConversionError(text, "duration")),
+            GoDuration.TryParse(text, out var duration) ? duration : ConversionError(text, "duration")),
         Function.Of<DateTimeOffset>("timestamp(timestamp) -> timestamp", time => time),
         Function.Of<string>("timestamp(string) -> timestamp", text =>
             CelTimeFormat.TryReadTimestamp(text, out var time) ? time : ConversionError(text, "timestamp")),

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Api.Schedules;
 
@@ -144,7 +145,13 @@ public sealed class CronSchedule
         const string EveryPrefix = "@every ";
         if (text.StartsWith(EveryPrefix, StringComparison.Ordinal))
         {
-            var duration = GoDuration.Parse(text[EveryPrefix.Length..], text);
+            var interval = text[EveryPrefix.Length..];
+            if (!GoDuration.TryParse(interval, out var duration) || duration.Duration() > GoDuration.PracticalMax)
+            {
+                throw new FormatException(
+                    $"failed to parse duration {text}: \"{interval}\" is not a duration such as 90m or 1h30m");
+            }
+
             var wholeSeconds = TimeSpan.FromSeconds(Math.Floor(duration.TotalSeconds));
             return new(wholeSeconds < TimeSpan.FromSeconds(1) ? TimeSpan.FromSeconds(1) : wholeSeconds);
         }

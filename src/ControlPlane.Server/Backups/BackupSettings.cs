@@ -10,13 +10,9 @@ namespace ControlPlane.Server.Backups;
 internal sealed record BackupSettings(
     string Location, IReadOnlyList<byte[]> Recipients, CronSchedule Schedule, int RetainedCount)
 {
-    public const string DefaultSchedule = "0 */12 * * *", DefaultRetention = "14";
-
-    /// <summary>Returns null if no flag is set.</summary>
     /// <exception cref="UsageException">A flag is missing or invalid.</exception>
-    public static BackupSettings? Of(string? location, string? recipients, string? schedule, string? retention)
+    public static BackupSettings Of(string? location, string? recipients, string schedule, int retainedCount)
     {
-        if ((location ?? recipients ?? schedule ?? retention) is null) return null;
         if (location is null || recipients is null)
         {
             throw new UsageException("backups require --backup-to and --backup-recipient; "
@@ -27,20 +23,15 @@ internal sealed record BackupSettings(
         var keys = recipients.Split(',', StringSplitOptions.TrimEntries).Select((text, index) =>
             AgeKeys.ParsePublic(text) ?? throw new UsageException($"--backup-recipient: entry {index + 1} is not a "
                 + "public key, or has a typo; use the age1… that `controlplane backup keygen` prints"));
-        if (!CronSchedule.TryParse(schedule ?? DefaultSchedule, out var cron, out var error)
+        if (!CronSchedule.TryParse(schedule, out var cron, out var error)
             || cron.Next(TimeProvider.System.GetUtcNow(), TimeZoneInfo.Utc) is null)
         {
             throw new UsageException($"--backup-schedule: \"{schedule}\": {error ?? "it is never due"}; "
                 + "use a cron expression such as \"0 3 * * *\" or \"@every 1h\"");
         }
 
-        if (!int.TryParse(retention ?? DefaultRetention, out var count) || count < 1)
-        {
-            throw new UsageException($"--backup-retention: \"{retention}\" is not a positive number of backups");
-        }
-
         var isLocal = S3Location.Parse(location, Environment.GetEnvironmentVariable) is null;
-        return new(isLocal ? Path.GetFullPath(location) : location, [.. keys], cron, count);
+        return new(isLocal ? Path.GetFullPath(location) : location, [.. keys], cron, retainedCount);
     }
 
     public DateTimeOffset NextAfter(DateTimeOffset time) =>

@@ -8,22 +8,24 @@ namespace ControlPlane.Server.Configuration;
 /// <summary>The audit flags of a server, which have kube-apiserver's names.</summary>
 internal static class AuditSettings
 {
-    private static readonly Setting LogPath = new(
+    private static readonly SettingTable Table = new();
+
+    private static readonly Setting<string> LogPath = Table.Text(
         "audit-log-path", "FILE", "Write an audit log to this file, or to standard output with - (default: disabled).");
 
-    private static readonly Setting PolicyFile = new(
+    private static readonly Setting<string> PolicyFile = Table.Text(
         "audit-policy-file", "FILE", "A Kubernetes audit Policy (default: the metadata of requests, without bodies).");
 
-    private static readonly Setting MaxSize =
-        new("audit-log-maxsize", "MIB", "Size at which the audit log is rotated; 0 is never (default 100).");
+    private static readonly Setting<int> MaxSize = Table.Number(
+        "audit-log-maxsize", "MIB", "Size at which the audit log is rotated; 0 is never.", min: 0, byDefault: "100");
 
-    private static readonly Setting MaxBackup =
-        new("audit-log-maxbackup", "N", "Number of rotated audit logs to keep; 0 is all (default 10).");
+    private static readonly Setting<int> MaxBackup = Table.Number(
+        "audit-log-maxbackup", "N", "Number of rotated audit logs to keep; 0 is all.", min: 0, byDefault: "10");
 
-    private static readonly Setting MaxAge =
-        new("audit-log-maxage", "DAYS", "Age at which rotated audit logs are deleted; 0 is never (default 0).");
+    private static readonly Setting<int> MaxAge = Table.Number(
+        "audit-log-maxage", "DAYS", "Age at which rotated audit logs are deleted; 0 is never.", min: 0, byDefault: "0");
 
-    public static IReadOnlyList<Setting> Rows { get; } = [LogPath, PolicyFile, MaxSize, MaxBackup, MaxAge];
+    public static IReadOnlyList<Setting> Rows => Table.Rows;
 
     /// <summary>Opens the audit log, which stays open until the process exits. Returns null if it is off.</summary>
     /// <exception cref="CommandException">The policy is invalid, or the file is not writable.</exception>
@@ -42,8 +44,8 @@ internal static class AuditSettings
             return new(policy, line => output.Write(line.Span), TimeProvider.System, log.For("audit"));
         }
 
-        var file = new RotatingFile(Path.GetFullPath(path), (long)Number(MaxSize, 100) << 20, Number(MaxBackup, 10),
-            Number(MaxAge, 0), TimeProvider.System);
+        var file = new RotatingFile(Path.GetFullPath(path), (long)given.Get(MaxSize) << 20, given.Get(MaxBackup),
+            given.Get(MaxAge), TimeProvider.System);
         try
         {
             file.Append(default);
@@ -53,10 +55,6 @@ internal static class AuditSettings
         {
             throw new CommandException($"{LogPath.Flag} {path}: {error.Message} Choose a writable file, or -.");
         }
-
-        int Number(Setting setting, int byDefault) => given[setting] is not { } text ? byDefault
-            : int.TryParse(text, out var number) && number >= 0 ? number
-            : throw new UsageException($"{setting.Flag} {text}: expected a whole number, such as 30");
     }
 
     private static AuditPolicy ReadPolicy(string path)

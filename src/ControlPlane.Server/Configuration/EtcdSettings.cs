@@ -5,18 +5,45 @@ namespace ControlPlane.Server.Configuration;
 
 /// <summary>The settings for storing data in an external etcd cluster.</summary>
 /// <param name="Servers">One or more client URLs, either all <c>http</c> or all <c>https</c>.</param>
-/// <param name="Prefix">The key prefix, or null for the default.</param>
 /// <param name="CaFile">The PEM file with the CAs of etcd's certificate, or null for the system trust store.</param>
 /// <param name="CertFile">The PEM file with the client certificate, or null for none.</param>
 /// <param name="KeyFile">The PEM file with the key of <paramref name="CertFile"/>.</param>
 internal sealed record EtcdSettings(
-    IReadOnlyList<Uri> Servers, string? Prefix, string? CaFile, string? CertFile, string? KeyFile)
+    IReadOnlyList<Uri> Servers, string? CaFile, string? CertFile, string? KeyFile)
 {
+    private const string Discovery = "servers discover each other through etcd";
+
+    private static readonly (Setting Setting, string Remedy)[] EmbeddedStoreOnly =
+    [
+        (ServerFlags.InitialCluster, Discovery), (ServerFlags.Join, Discovery),
+        (ServerFlags.PeerListen, Discovery), (ServerFlags.PeerAdvertise, Discovery),
+        (ServerFlags.SnapshotEntries, "start etcd with --snapshot-count"),
+        (ServerFlags.EtcdListen, "point etcd's clients at etcd itself"),
+        (ServerFlags.BackupTo, "use `etcdctl snapshot save`"),
+        (ServerFlags.Quota, "start etcd with --quota-backend-bytes"),
+        (ServerFlags.KeyFile, "encrypt etcd's disks"),
+        (ServerFlags.HistoryBytes, "use --history"),
+        (ServerFlags.ElectionTimeout, "pass it to etcd"),
+    ];
+
     public EtcdLogin? Login { get; init; }
 
-    /// <summary>Adds the user and the first line of the password file, if they are given.</summary>
-    /// <exception cref="UsageException">A flag is missing, or the file is unusable.</exception>
-    public static EtcdSettings? WithLogin(EtcdSettings? etcd, string? user, string? passwordFile)
+    /// <summary>Returns null if the server uses the embedded store.</summary>
+    /// <exception cref="UsageException">A flag is invalid, or applies only to the embedded store.</exception>
+    public static EtcdSettings? Read(Settings given)
+    {
+        var etcd = Of(given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix], given[ServerFlags.EtcdCaFile],
+            given[ServerFlags.EtcdCertFile], given[ServerFlags.EtcdKeyFile]);
+        if (etcd is not null && EmbeddedStoreOnly.FirstOrDefault(row => given.Has(row.Setting))
+            is ({ } setting, var remedy))
+        {
+            throw new UsageException($"{setting.Flag} has no effect with --etcd-servers; {remedy}");
+        }
+
+        return WithLogin(etcd, given[ServerFlags.EtcdUser], given[ServerFlags.EtcdPasswordFile]);
+    }
+
+    private static EtcdSettings? WithLogin(EtcdSettings? etcd, string? user, string? passwordFile)
     {
         if ((user ?? passwordFile) is null) return etcd;
         if (etcd is null || string.IsNullOrEmpty(user) || string.IsNullOrEmpty(passwordFile))
@@ -38,7 +65,7 @@ internal sealed record EtcdSettings(
 
     /// <returns>Null if <paramref name="servers"/> is null.</returns>
     /// <exception cref="UsageException">A flag is invalid. The message names it.</exception>
-    public static EtcdSettings? Of(string? servers, string? prefix, string? caFile, string? certFile, string? keyFile)
+    private static EtcdSettings? Of(string? servers, string? prefix, string? caFile, string? certFile, string? keyFile)
     {
         if (servers is null)
         {
@@ -87,43 +114,7 @@ internal sealed record EtcdSettings(
             throw new UsageException("--etcd-prefix is empty; specify a prefix such as /controlplane/");
         }
 
-        return new EtcdSettings(urls, prefix, caFile, certFile, keyFile);
-    }
-
-    /// <exception cref="UsageException">Settings for the embedded store are combined with an external etcd.</exception>
-    public static ServerSettings Validate(ServerSettings settings)
-    {
-        if (settings.Etcd is null) return settings;
-        if ((settings.Members ?? settings.Join) is not null
-            || (settings.PeerListen ?? settings.PeerAdvertise) is not null)
-        {
-            throw new UsageException("--etcd-servers conflicts with --initial-cluster, --join, --peer-listen and "
-                + "--peer-advertise: servers discover each other through etcd");
-        }
-
-        if (settings.SnapshotEntries is not null)
-        {
-            throw new UsageException(
-                $"--etcd-servers conflicts with {ServerFlags.SnapshotEntries.Flag}: start etcd with --snapshot-count");
-        }
-
-        if (settings.EtcdListen is not null)
-        {
-            throw new UsageException(
-                "--etcd-servers conflicts with --etcd-listen: point etcd's clients at etcd itself");
-        }
-
-        if (settings.Backups is not null)
-        {
-            throw new UsageException("--etcd-servers conflicts with --backup-to: use `etcdctl snapshot save`");
-        }
-
-        if (settings.QuotaBytes is not null)
-        {
-            throw new UsageException("--etcd-servers conflicts with --quota: start etcd with --quota-backend-bytes");
-        }
-
-        return settings;
+        return new EtcdSettings(urls, caFile, certFile, keyFile);
     }
 
     private static Uri ToUrl(string text)

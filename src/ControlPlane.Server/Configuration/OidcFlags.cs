@@ -11,37 +11,38 @@ internal sealed class OidcFlags(SettingTable table)
     private static readonly string[] Algorithms =
         ["RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512"];
 
-    private readonly Setting _issuer = table.Add(
+    private readonly Setting<string> _issuer = table.Text(
         "oidc-issuer-url", "URL", "HTTPS URL of an OpenID Connect provider whose ID tokens authenticate users.");
 
-    private readonly Setting _client = table.Add("oidc-client-id", "ID", "The audience that ID tokens must have.");
+    private readonly Setting<string> _client = table.Text(
+        "oidc-client-id", "ID", "The audience that ID tokens must have.");
 
-    private readonly Setting _caFile = table.Add(
+    private readonly Setting<string> _caFile = table.Text(
         "oidc-ca-file", "FILE", "PEM file with the CAs that verify the provider (default: the system's).");
 
-    private readonly Setting _usernameClaim =
-        table.Add("oidc-username-claim", "CLAIM", "The claim with the user name (default sub).");
+    private readonly Setting<string> _usernameClaim = table.Text(
+        "oidc-username-claim", "CLAIM", "The claim with the user name.", byDefault: "sub");
 
-    private readonly Setting _usernamePrefix = table.Add(
+    private readonly Setting<string> _usernamePrefix = table.Text(
         "oidc-username-prefix", "TEXT",
         "Prefix of user names, or - for none (default: the issuer URL and #, unless the claim is email).");
 
-    private readonly Setting _groupsClaim =
-        table.Add("oidc-groups-claim", "CLAIM", "The claim with the user's groups (default: none).");
+    private readonly Setting<string> _groupsClaim = table.Text(
+        "oidc-groups-claim", "CLAIM", "The claim with the user's groups (default: none).");
 
-    private readonly Setting _groupsPrefix = table.Add("oidc-groups-prefix", "TEXT", "Prefix of group names.");
+    private readonly Setting<string> _groupsPrefix = table.Text("oidc-groups-prefix", "TEXT", "Prefix of group names.");
 
-    private readonly Setting _required =
-        table.Add("oidc-required-claim", "CLAIM=VALUE,…", "Claims that ID tokens must have.");
+    private readonly Setting<string> _required = table.Text(
+        "oidc-required-claim", "CLAIM=VALUE,…", "Claims that ID tokens must have.");
 
-    private readonly Setting _algorithms =
-        table.Add("oidc-signing-algs", "ALG,…", "Accepted signature algorithms (default RS256).");
+    private readonly Setting<string> _algorithms = table.Text(
+        "oidc-signing-algs", "ALG,…", "Accepted signature algorithms.", byDefault: "RS256");
 
-    private readonly Setting _secretFile = table.Add(
+    private readonly Setting<string> _secretFile = table.Text(
         "oidc-client-secret-file", "FILE", "File with the client secret, if the dashboard's login needs one.");
 
-    private readonly Setting _scopes = table.Add(
-        "oidc-scopes", "SCOPE,…", "Scopes that the dashboard requests besides openid (default email,profile).");
+    private readonly Setting<string> _scopes = table.Text(
+        "oidc-scopes", "SCOPE,…", "Scopes that the dashboard requests besides openid.", byDefault: "email,profile");
 
     /// <summary>Returns null if no OIDC setting is given.</summary>
     /// <exception cref="UsageException">A setting is missing or invalid.</exception>
@@ -52,30 +53,30 @@ internal sealed class OidcFlags(SettingTable table)
             return null;
         }
 
-        var issuer = given.Required(_issuer);
+        var issuer = given.Get(_issuer);
         if (!Uri.TryCreate(issuer, UriKind.Absolute, out var url)
             || url is not { Scheme: "https", Query: "", Fragment: "", UserInfo: "" })
         {
             throw new UsageException($"{_issuer.Flag}: \"{issuer}\" is not an https:// URL without a query");
         }
 
-        var algorithms = Split(given[_algorithms] ?? "RS256");
+        var algorithms = Split(given.Get(_algorithms));
         if (algorithms.DefaultIfEmpty("").Except(Algorithms).FirstOrDefault() is { } unknown)
         {
             throw new UsageException(
                 $"{_algorithms.Flag}: \"{unknown}\" is not one of {string.Join(", ", Algorithms)}");
         }
 
-        return new(issuer, given.Required(_client))
+        return new(issuer, given.Get(_client))
         {
             Authorities = ReadFile(given, _caFile, ParseAuthorities) ?? [],
             ClientSecret = ReadFile(given, _secretFile, text => text.Trim()),
-            UsernameClaim = given[_usernameClaim] ?? "sub",
+            UsernameClaim = given.Get(_usernameClaim),
             UsernamePrefix = given[_usernamePrefix],
             GroupsClaim = given[_groupsClaim],
             GroupsPrefix = given[_groupsPrefix] ?? "",
             Algorithms = algorithms,
-            Scopes = Split(given[_scopes] ?? "email,profile"),
+            Scopes = Split(given.Get(_scopes)),
             RequiredClaims = [.. Split(given[_required] ?? "").Select(pair =>
                 pair.Split('=', 2) is [{ Length: > 0 } claim, var value] ? (claim, value)
                     : throw new UsageException($"{_required.Flag}: \"{pair}\" is not CLAIM=VALUE"))],

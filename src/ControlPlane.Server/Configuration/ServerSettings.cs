@@ -5,91 +5,139 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Oidc;
 using ControlPlane.Replica;
 using ControlPlane.Server.Backups;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Configuration;
 
-/// <summary>The settings of one server.</summary>
-/// <param name="Name">This member's name in <paramref name="Members"/>.</param>
-/// <param name="DataDirectory">The directory that holds the PKI (<c>pki</c>) and the Raft log.</param>
-/// <param name="Listen">The API's listen address.</param>
-/// <param name="Advertise">The <c>host:port</c> at which agents reach the API, or null for the bound address.</param>
-/// <param name="PeerListen">The listen address for peers, or null for a standalone server.</param>
-/// <param name="Members">The names and peer addresses of the initial members, or null for a standalone server.</param>
-internal sealed record ServerSettings(
-    string Name,
-    string DataDirectory,
-    IPEndPoint Listen,
-    string? Advertise = null,
-    string? PeerListen = null,
-    IReadOnlyList<PeerAddress>? Members = null)
+/// <summary>
+/// The settings of one server, checked against each other. Only values that combine several rows or have many readers
+/// are properties. Read any other row of <see cref="ServerFlags"/> where it is used.
+/// </summary>
+internal sealed class ServerSettings : Settings
 {
+    /// <exception cref="UsageException">A setting is missing or invalid, or two conflict.</exception>
+    /// <exception cref="CommandException">A server with peers has no copy of the cluster's identity.</exception>
+    public ServerSettings(Settings given) : base(given)
+    {
+        (Name, DataDirectory) = (Get(ServerFlags.Name), Get(ServerFlags.Data));
+        Etcd = EtcdSettings.Read(given);
+        Oidc = ServerFlags.Oidc.Read(given);
+        Backups = ReadBackups();
+        Ranges = ReadRanges();
+        NodeLoss = new()
+        {
+            GracePeriod = Get(ServerFlags.NodeGrace),
+            NotReadyTolerationSeconds = Get(ServerFlags.NotReadyToleration),
+            UnreachableTolerationSeconds = Get(ServerFlags.UnreachableToleration),
+            AllowsFastRecovery = !Has(ServerFlags.UnreachableToleration),
+        };
+        CheckMembership();
+    }
+
+    public string Name { get; }
+
+    /// <summary>The directory that holds the PKI (<c>pki</c>) and the Raft log.</summary>
+    public string DataDirectory { get; }
+
+    public IPEndPoint Listen => Get(ServerFlags.Listen);
+
+    /// <summary>The <c>host:port</c> at which agents reach the API, or null for the bound address.</summary>
+    public string? Advertise => Find(ServerFlags.Advertise);
+
     /// <summary>See <see cref="ReplicaOptions.IsNewCluster"/>.</summary>
-    public bool IsNewCluster { get; init; }
-
-    /// <summary>See <see cref="ReplicaOptions.RequiresExistingCluster"/>.</summary>
-    public bool RequiresExistingCluster { get; init; }
-
-    /// <summary>The servers of a running cluster to which this one was added, or null for an initial member.</summary>
-    public IReadOnlyList<PeerAddress>? Join { get; init; }
-
-    /// <summary>The dashboard's listen address, or null to disable it.</summary>
-    public IPEndPoint? DashboardListen { get; init; }
-
-    /// <summary>See <see cref="ApiServerOptions.AllowedOrigins"/>.</summary>
-    public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
-
-    /// <summary>The listen address of the Mesos scheduler API, or null to disable it.</summary>
-    public IPEndPoint? MesosListen { get; init; }
-
-    /// <summary>The listen address of the etcd v3 API, or null to disable it.</summary>
-    public IPEndPoint? EtcdListen { get; init; }
-
-    /// <summary>
-    /// Whether the etcd API requires TLS and an administrator certificate. If false, it is open to anyone who can reach
-    /// the port.
-    /// </summary>
-    public bool HasEtcdTls { get; init; } = true;
+    public bool IsNewCluster => Find(ServerFlags.InitialClusterState) == "new";
 
     /// <summary>The external etcd cluster, or null to use the embedded store.</summary>
-    public EtcdSettings? Etcd { get; init; }
+    public EtcdSettings? Etcd { get; }
 
-    /// <summary>The encryption key file, or null for the one in <c>pki</c>.</summary>
-    public string? KeyFile { get; init; }
+    public OidcOptions? Oidc { get; }
 
-    public OidcOptions? Oidc { get; init; }
+    /// <summary>Null disables scheduled backups.</summary>
+    public BackupSettings? Backups { get; }
+
+    /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
+    public RangeSettings Ranges { get; }
+
+    public NodeLossTimes NodeLoss { get; init; }
 
     /// <summary>See <see cref="ApiServerOptions.Audit"/>.</summary>
     public AuditLog? Audit { get; init; }
 
-    public NodeLossTimes NodeLoss { get; init; } = new();
+    private BackupSettings? ReadBackups() =>
+        ServerFlags.Table.Rows.Any(row => row.Name.StartsWith("backup-", StringComparison.Ordinal) && Has(row))
+            ? BackupSettings.Of(Find(ServerFlags.BackupTo), Find(ServerFlags.BackupRecipient),
+                Get(ServerFlags.BackupSchedule), Get(ServerFlags.BackupRetention))
+            : null;
 
-    /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
-    public RangeSettings Ranges { get; init; } = new();
+    private RangeSettings ReadRanges()
+    {
+        var ranges = new RangeSettings(
+            this[ServerFlags.ClusterCidr], this[ServerFlags.NodeMaskSize], this[ServerFlags.ServiceRange]);
+        try
+        {
+            _ = ranges.ForNewCluster();
+            return ranges;
+        }
+        catch (FormatException wrong)
+        {
+            throw new UsageException($"--{wrong.Message}");
+        }
+    }
 
-    /// <summary>See <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
-    public long? QuotaBytes { get; init; }
+    private void CheckMembership()
+    {
+        var (members, join) = (Find(ServerFlags.InitialCluster), Find(ServerFlags.Join));
+        var peerListen = Find(ServerFlags.PeerListen);
+        if (IsNewCluster && members is null)
+        {
+            throw new UsageException(
+                "--initial-cluster-state new requires --initial-cluster, which lists the members");
+        }
 
-    /// <summary>Null disables scheduled backups.</summary>
-    public BackupSettings? Backups { get; init; }
+        if (members is not null && join is not null)
+        {
+            throw new UsageException("--initial-cluster creates a cluster and --join joins one: specify only one");
+        }
 
-    /// <summary>The limit on the image registry's size, or null for the default.</summary>
-    public long? RegistryQuotaBytes { get; init; }
+        if (join is not null && peerListen is null)
+        {
+            throw new UsageException("--peer-listen is required with --join: the other servers connect to it");
+        }
 
-    /// <summary>The limit on the size of each namespace's images, or null for none.</summary>
-    public long? RegistryNamespaceQuotaBytes { get; init; }
+        if (join is not null) RequireIdentity();
+        if (members is null)
+        {
+            if (join is null && peerListen is { } open && (open.StartsWith(
+                "0.0.0.0:", StringComparison.Ordinal) || open.StartsWith("[::]:", StringComparison.Ordinal)))
+            {
+                throw new UsageException($"peers cannot reach {open}: advertise an address with --initial-cluster "
+                    + $"{Name}=HOST:PORT in addition to --peer-listen");
+            }
 
-    /// <summary>The retention of old revisions, or null for the default.</summary>
-    public TimeSpan? HistoryDuration { get; init; }
+            return;
+        }
 
-    /// <summary>See <see cref="ReplicaOptions.HistoryBytes"/>. Null for the default.</summary>
-    public long? HistoryBytes { get; init; }
+        if (members.All(member => member.Name != Name))
+        {
+            throw new UsageException($"--initial-cluster does not name this server, \"{Name}\"; it "
+                + $"names {string.Join(", ", members.Select(member => member.Name))}");
+        }
 
-    /// <summary>See <see cref="ReplicaOptions.ElectionTicks"/>. Null for the default.</summary>
-    public TimeSpan? ElectionTimeout { get; init; }
+        if (members.Count > 1 && peerListen is null)
+        {
+            throw new UsageException("--peer-listen is required when --initial-cluster names other servers");
+        }
 
-    /// <summary>See <see cref="ReplicaOptions.PeerAdvertise"/>.</summary>
-    public string? PeerAdvertise { get; init; }
+        if (members.Count > 1) RequireIdentity();
+    }
 
-    /// <summary>See <see cref="ReplicaOptions.SnapshotEntries"/>. Null selects the default.</summary>
-    public long? SnapshotEntries { get; init; }
+    private void RequireIdentity()
+    {
+        if (!PkiDirectory.ExistsIn(DataDirectory))
+        {
+            throw new CommandException($"{DataDirectory}/pki is missing: servers of one cluster share "
+                + "one identity. Create it once with `controlplane init --data DIR`, and start each server on a copy.");
+        }
+    }
 }

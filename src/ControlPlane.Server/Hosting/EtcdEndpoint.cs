@@ -21,8 +21,8 @@ internal static class EtcdEndpoint
     public static async Task<EtcdHost> StartAsync(ServerSettings settings, ApiServerHost api,
         PkiDirectory identity, ReplicaHost store, ConsoleLog log, CancellationToken cancellationToken)
     {
-        var listen = settings.EtcdListen!;
-        if (!settings.HasEtcdTls)
+        var (listen, hasTls) = (settings.Get(ServerFlags.EtcdListen), settings.Get(ServerFlags.EtcdTls));
+        if (!hasTls)
         {
             var who = IPAddress.IsLoopback(listen.Address)
                 ? "every user and process on this host" : "anyone who can reach this host";
@@ -42,7 +42,7 @@ internal static class EtcdEndpoint
                     Logger = log.For("etcd"),
                     Metrics = api.Metrics.ServeAsync,
                     Audit = api.Audit is { } audit ? audit.LogEtcdCall : null,
-                    Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Trust, IsAdministrator) : null,
+                    Tls = hasTls ? new(identity.Certificate, identity.Trust, IsAdministrator) : null,
                 },
                 store,
                 api.Images?.Members ?? store,

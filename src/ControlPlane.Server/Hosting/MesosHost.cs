@@ -26,11 +26,12 @@ internal sealed class MesosHost(WebApplication app, SchedulerEndpoint endpoint, 
             return new(caller.Name, api.Client.For(caller),
                 (verb, resource, place) => api.Authorizer.Allows(caller, AccessRequest.For(verb, resource, place)));
         });
-        var app = WebListener.Build(settings.MesosListen!, identity, log);
+        var listen = settings.Get(ServerFlags.MesosListen);
+        var app = WebListener.Build(listen, identity, log);
         app.UseAudit(api.Audit, "mesos", _ => null);
         app.Run(endpoint.ServeAsync);
         await WebListener.StartAsync(
-            app, $"the Mesos API on {settings.MesosListen}", ServerFlags.MesosListen, cancellationToken);
+            app, $"the Mesos API on {listen}", ServerFlags.MesosListen, cancellationToken);
         var host = settings.Advertise is { } advertised ? advertised[..advertised.LastIndexOf(':')]
             : Addresses.ToClientUrl(api.Addresses[0], "127.0.0.1").Host;
         var url = Addresses.ToClientUrl(new(app.Urls.First()), host);

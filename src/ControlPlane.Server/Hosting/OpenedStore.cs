@@ -54,30 +54,31 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                     + "its peers", settings.Name);
         }
 
+        var (peerListen, join) = (settings.Find(ServerFlags.PeerListen), settings.Find(ServerFlags.Join));
         try
         {
             var defaults = new ReplicaOptions
             {
                 Name = settings.Name,
                 DataDirectory = Path.Combine(settings.DataDirectory, "store"),
-                InitialCluster = settings.Members ?? (settings.Join is null
-                    ? [new PeerAddress(settings.Name, settings.PeerListen ?? "127.0.0.1:0")] : []),
+                InitialCluster = settings.Find(ServerFlags.InitialCluster) ?? (join is null
+                    ? [new PeerAddress(settings.Name, peerListen ?? "127.0.0.1:0")] : []),
                 IsNewCluster = settings.IsNewCluster,
-                RequiresExistingCluster = settings.RequiresExistingCluster,
-                Join = settings.Join ?? [],
-                PeerListen = settings.PeerListen,
-                PeerAdvertise = settings.PeerAdvertise,
+                RequiresExistingCluster = settings.Find(ServerFlags.InitialClusterState) == "existing",
+                Join = join ?? [],
+                PeerListen = peerListen,
+                PeerAdvertise = settings.Find(ServerFlags.PeerAdvertise),
                 Tls = new PeerTls(identity.PeerCertificate, identity.Trust),
                 Encryption = identity.Encryption,
                 Logger = log,
-                QuotaBytes = settings.QuotaBytes,
+                QuotaBytes = settings.FindValue(ServerFlags.Quota),
             };
-            var snapshotEntries = settings.SnapshotEntries ?? defaults.SnapshotEntries;
+            var snapshotEntries = settings.Get(ServerFlags.SnapshotEntries);
             return await ReplicaHost.OpenAsync(defaults with
             {
-                HistoryDuration = settings.HistoryDuration ?? defaults.HistoryDuration,
-                HistoryBytes = settings.HistoryBytes ?? defaults.HistoryBytes,
-                ElectionTicks = (int?)(settings.ElectionTimeout / defaults.Tick) ?? defaults.ElectionTicks,
+                HistoryDuration = settings.Get(ServerFlags.History),
+                HistoryBytes = settings.Get(ServerFlags.HistoryBytes),
+                ElectionTicks = (int)(settings.Get(ServerFlags.ElectionTimeout) / defaults.Tick),
                 SnapshotEntries = snapshotEntries,
                 // Retaining more entries than one snapshot interval would only lengthen replay.
                 KeptEntries = (int)Math.Min(defaults.KeptEntries, snapshotEntries),
@@ -89,14 +90,15 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         }
         catch (SocketException taken)
         {
-            throw new CommandException($"cannot listen for other servers on {settings.PeerListen}: {taken.Message}. "
+            throw new CommandException($"cannot listen for other servers on {peerListen}: {taken.Message}. "
                 + "Choose another --peer-listen, or stop the process that is using it.");
         }
     }
 
     private static EtcdStoreOptions OptionsOf(ServerSettings settings, EtcdSettings etcd, ConsoleLog log)
     {
-        var defaults = new EtcdStoreOptions
+        var history = settings.Get(ServerFlags.History);
+        return new()
         {
             Endpoints = etcd.Servers,
             Name = settings.Name,
@@ -104,12 +106,8 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
             Credentials = CredentialsOf(etcd),
             Login = etcd.Login,
             Logger = log,
-        };
-        return defaults with
-        {
-            Prefix = etcd.Prefix ?? defaults.Prefix,
-            HistoryDuration = settings.HistoryDuration is { } history
-                ? history > TimeSpan.Zero ? history : null : defaults.HistoryDuration,
+            Prefix = settings.Get(ServerFlags.EtcdPrefix),
+            HistoryDuration = history > TimeSpan.Zero ? history : null,
         };
     }
 

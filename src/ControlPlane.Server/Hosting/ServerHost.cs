@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
-using ControlPlane.ApiServer.Images;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
@@ -131,10 +130,10 @@ internal sealed class ServerHost : IAsyncDisposable
                 log, cancellationToken);
             try
             {
-                var mesos = settings.MesosListen is null ? null
+                var mesos = !settings.Has(ServerFlags.MesosListen) ? null
                     : await MesosHost.StartAsync(settings, api, identity, log, cancellationToken);
                 var server = running = new ServerHost(opened, api, identity, settings, heartbeats, mesos, log);
-                if (settings.EtcdListen is not null && opened.Member is { } member)
+                if (settings.Has(ServerFlags.EtcdListen) && opened.Member is { } member)
                 {
                     server._etcd =
                         await EtcdEndpoint.StartAsync(settings, api, identity, member, log, cancellationToken);
@@ -146,7 +145,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 var ranges = api.FindLocally(
                     new(ConfigMap.Resource, ClusterRanges.ConfigMapNamespace, ClusterRanges.ConfigMapName));
                 if (ranges is not null) identity.AddHost(ClusterRanges.Read(ranges.Object("data")).ApiAddress);
-                if (settings.DashboardListen is { } listen)
+                if (settings.Find(ServerFlags.DashboardListen) is { } listen)
                 {
                     server._dashboard =
                         await DashboardHost.StartAsync(listen, opened.Store, api, identity, log, cancellationToken);
@@ -220,7 +219,8 @@ internal sealed class ServerHost : IAsyncDisposable
         var dataDirectory = settings.DataDirectory;
         try
         {
-            return PkiDirectory.OpenOrCreate(dataDirectory, hosts, TimeProvider.System, settings.KeyFile, log);
+            return PkiDirectory.OpenOrCreate(
+                dataDirectory, hosts, TimeProvider.System, settings.Find(ServerFlags.KeyFile), log);
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
@@ -250,12 +250,12 @@ internal sealed class ServerHost : IAsyncDisposable
                 NodeLoss = settings.NodeLoss,
                 Ranges = settings.Ranges,
                 OnHeartbeat = heartbeats.OnHeartbeat,
-                AllowedOrigins = settings.AllowedOrigins,
+                AllowedOrigins = settings.Find(ServerFlags.AllowedOrigins) ?? [],
                 Yaml = new YamlCodec(),
                 Images = new(Path.Combine(settings.DataDirectory, "registry"))
                 {
-                    QuotaBytes = settings.RegistryQuotaBytes ?? ImageRegistryOptions.DefaultQuotaBytes,
-                    NamespaceQuotaBytes = settings.RegistryNamespaceQuotaBytes,
+                    QuotaBytes = settings.Get(ServerFlags.RegistryQuota),
+                    NamespaceQuotaBytes = settings.FindValue(ServerFlags.RegistryNamespaceQuota),
                     PeerTls = () => new()
                     {
                         ClientCertificateContext = identity.Certificate.Context,

@@ -7,16 +7,12 @@ namespace ControlPlane.Commands;
 /// <summary>The option <c>-o json</c> of a command that otherwise prints text.</summary>
 internal sealed class JsonOutput
 {
-    private readonly Option<string?> _option = new("--output", "-o")
-    {
-        Description = "Output format: json (default: text)",
-        HelpName = "FORMAT",
-    };
+    private readonly OutputOption _option = new();
 
     public static JsonOutput AddTo(Command command)
     {
         var output = new JsonOutput();
-        command.Add(output._option.AcceptOnlyFromAmong("json"));
+        command.Add(output._option);
         return output;
     }
 

@@ -12,12 +12,7 @@ internal static class VersionCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: json (default: text)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption();
         var clientOnly = new Option<bool>("--client") { Description = "Show only the client version" };
         var command = new CommandWithExamples("version", "Show the client and server versions.", """
             controlplane version

@@ -46,22 +46,20 @@ internal sealed partial class DeployCommand(Terminal terminal)
     private readonly Option<string?> _registries = Flag("--registries", "REGISTRY=URL,…",
         "Mirrors and plain HTTP addresses of registries, as for `agent`");
 
-    private readonly Option<string?> _timeout = Flag("--timeout", "DURATION",
-        "Time limit for the release and for each rollout (default 5m)");
+    private readonly DurationOption _timeout =
+        new("--timeout", "Time limit for the release and for each rollout", "5m");
 
     private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Print the objects and change nothing" };
 
-    private readonly Option<string?> _output = new("--output", "-o")
+    private readonly OutputOption _output = new(formats: ["yaml", "json", "files"])
     {
         Description = "Output of --dry-run: yaml, json, or files for the image's files (default: yaml)",
-        HelpName = "FORMAT",
     };
 
     public static Command Create(Terminal terminal) => new DeployCommand(terminal).Build();
 
     private CommandWithExamples Build()
     {
-        _output.AcceptOnlyFromAmong("yaml", "json", "files");
         var command = new CommandWithExamples("deploy",
             "Run a directory with a Procfile on a base image, and print its URL. There are no buildpacks.", """
             controlplane deploy --command 'python3 -m http.server $PORT'     # serve this directory
@@ -92,7 +90,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
     private async Task RunAsync(ParseResult parsed, ClusterOptions options, string directory, CancellationToken stop)
     {
         var (processes, name) = (ReadProcesses(parsed, directory), NameOf(parsed, directory));
-        var timeout = Durations.Parse(parsed.GetValue(_timeout) ?? "5m", _timeout.Name);
+        var timeout = _timeout.Get(parsed);
         if (timeout <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
         using var cluster = options.Connect(parsed, terminal);
         var previous = (await cluster.Client.ListAsync(

@@ -1,3 +1,10 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent;
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Images.Registries;
 using ControlPlane.Server.Configuration;
 
 namespace ControlPlane.Hosting;
@@ -7,57 +14,74 @@ internal static class AgentFlags
 {
     public static readonly SettingTable Table = new();
 
-    public static readonly Setting KubeConfig = Table.Add(
+    public static readonly Setting<string> KubeConfig = Table.Text(
         "kubeconfig", "FILE", "Join with an administrator's kubeconfig instead of a token.");
 
-    public static readonly Setting Server = Table.Add(
+    public static readonly Setting<string> Server = Table.Text(
         "server", "URL,…", "URLs of one or more servers. Used with a join token.");
 
-    public static readonly Setting TokenFile = Table.Add(
+    public static readonly Setting<string> TokenFile = Table.Text(
         "token-file", "FILE",
-        "File with the join token, from `controlplane init` or `controlplane token create`. CONTROLPLANE_TOKEN "
-            + "can hold the token itself.");
+        "File with the join token, from `controlplane init` or `controlplane token create`. "
+            + "CONTROLPLANE_TOKEN can hold the token itself.");
 
-    public static readonly Setting Token = Table.Add(new("token", "TOKEN", "The join token itself.")
-    {
-        IsSecret = true,
-    });
+    public static readonly Setting<string> Token =
+        Table.Add(new Setting<string>("token", "TOKEN", "The join token itself.", text => text) { IsSecret = true });
 
-    public static readonly Setting Name = Table.Add("name", "N", "Node name (default: the hostname).");
+    public static readonly Setting<string> Name = Table.Text("name", "N", "Node name (default: the hostname).");
 
-    public static readonly Setting Address = Table.Add(
-        "node-ip", "ADDRESS", "Address at which other nodes reach this one (default: the host's first address).");
+    public static readonly Setting<IPAddress> Address = Table.Add(
+        "node-ip", "ADDRESS", "Address at which other nodes reach this one (default: the host's first address).",
+        ParseAddress);
 
-    public static readonly Setting Data = Table.Add(
-        "data", "DIR", "Directory for pods, logs and state (default ./.controlplane-agent). One per agent.");
+    public static readonly Setting<string> Data = Table.Text(
+        "data", "DIR", "Directory for pods, logs and state. One per agent.", byDefault: ".controlplane-agent");
 
-    public static readonly Setting Labels = Table.Add(
-        "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.");
+    public static readonly Setting<ImmutableDictionary<string, string>> Labels = Table.Add(
+        "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.",
+        NodeFlagParser.ParseLabels);
 
-    public static readonly Setting Taints = Table.Add(
+    public static readonly Setting<IReadOnlyList<Taint>> Taints = Table.Add(
         "register-with-taints", "NAME=VALUE:EFFECT,…",
-        "Taints to add when the node first registers, such as team=a:NoSchedule.");
+        "Taints to add when the node first registers, such as team=a:NoSchedule.", NodeFlagParser.ParseTaints);
 
-    public static readonly Setting Runtime = Table.Add(
+    public static readonly Setting<(AgentRuntime Kind, string? Socket)> Runtime = Table.Add(
         "runtime", "auto|images|process|oci",
-        "Whether pods run as containers or as host processes. `auto` (default) uses containers if the agent "
-            + "can run images, which needs root, and otherwise runs a pod's command on the host. The annotation "
+        "Whether pods run as containers or as host processes. `auto` uses containers if the agent can run "
+            + "images, which needs root, and otherwise runs a pod's command on the host. The annotation "
             + "controlplane.dev/runtime overrides this, except with `oci` or `oci:SOCKET`, which run all pods in "
-            + "containerd.");
+            + "containerd.",
+        ParseRuntime, byDefault: "auto");
 
-    public static readonly Setting Registries = Table.Add(
+    public static readonly Setting<RegistryAddresses> Registries = Table.Add(
         "registries", "NAME=URL,…",
         "Mirrors (docker.io=https://mirror.example) and registries without TLS "
-            + "(registry.lan:5000=http://registry.lan:5000).");
+            + "(registry.lan:5000=http://registry.lan:5000).",
+        RegistryAddresses.Parse);
 
     public static readonly IReadOnlyList<Setting> Logs = Table.AddAll(LogSettings.Rows);
 
-    public static readonly Setting SimulatedNodes = Table.Add(
-        "simulated-nodes", "N", "Simulate N nodes that run nothing, for scale tests.");
+    public static readonly Setting<int> SimulatedNodes = Table.Number(
+        "simulated-nodes", "N", "Simulate N nodes that run nothing, for scale tests.", min: 1);
 
-    public static readonly Setting SimulatedCapacity = Table.Add(
-        "simulated-capacity", "cpu=32,memory=128Gi,pods=110", "Capacity of each simulated node.");
+    public static readonly Setting<NodeCapacity> SimulatedCapacity = Table.Add(
+        "simulated-capacity", "cpu=32,memory=128Gi,pods=110", "Capacity of each simulated node.", NodeCapacity.Parse);
 
-    public static readonly Setting SimulatedRunSeconds = Table.Add(
-        "simulated-run-seconds", "S", "Run time of simulated pods that run to completion (default 3).");
+    public static readonly Setting<int> SimulatedRunSeconds = Table.Number(
+        "simulated-run-seconds", "S", "Run time of simulated pods that run to completion.", min: 1, byDefault: "3");
+
+    private static IPAddress ParseAddress(string text) =>
+        IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetwork
+            && address.ToString() == text
+            ? address : throw new FormatException("specify an IPv4 address of this host, such as 10.0.0.7");
+
+    private static (AgentRuntime Kind, string? Socket) ParseRuntime(string text) => text.Split(':', 2) switch
+    {
+        ["auto"] => (AgentRuntime.Auto, null),
+        ["images"] => (AgentRuntime.Images, null),
+        ["process"] => (AgentRuntime.Process, null),
+        ["oci"] => (AgentRuntime.Oci, null),
+        ["oci", { Length: > 0 } socket] => (AgentRuntime.Oci, socket),
+        _ => throw new FormatException("expected auto, images, process, oci or oci:SOCKET"),
+    };
 }

@@ -61,6 +61,6 @@ public sealed class EtcdListenTests
         var wrong = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
             scratch.DirectoryPath, null, [.. usual, "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "maybe"]);
         Assert.Equal(2, wrong.ExitCode);
-        Assert.Contains("--etcd-tls: \"maybe\"", wrong.Error);
+        Assert.Contains("--etcd-tls maybe: ", wrong.Error);
     }
 }

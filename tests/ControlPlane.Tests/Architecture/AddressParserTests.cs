@@ -19,8 +19,8 @@ public sealed class AddressParserTests
         ["PodNetworks"] = 2,
         // Flags, the environment, the host's files and containerd.
         ["Addresses"] = 1,
-        ["AgentCommand"] = 1,
         ["HostAgentBuilder"] = 1,
+        ["AgentFlags"] = 1,
         ["CertificateAuthority"] = 1,
         ["CriSandboxes"] = 2,
         ["DnsResolver"] = 2,

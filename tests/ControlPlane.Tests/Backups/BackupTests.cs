@@ -112,11 +112,10 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
     [Fact]
     public void Invalid_settings_are_named()
     {
-        Rejects("--backup-recipient", () => BackupSettings.Of("d", null, null, null));
-        Rejects("typo", () => BackupSettings.Of("d", $"{Recipient[..^1]}b", null, null));
-        Rejects("--backup-schedule", () => BackupSettings.Of("d", Recipient, "0 0 30 2 *", null));
-        Rejects("--backup-retention", () => BackupSettings.Of("d", Recipient, null, "0"));
-        Rejects("s3://BUCKET", () => BackupSettings.Of("gs://b", Recipient, null, null));
+        Rejects("--backup-recipient", () => BackupSettings.Of("d", null, "@daily", 1));
+        Rejects("typo", () => BackupSettings.Of("d", $"{Recipient[..^1]}b", "@daily", 1));
+        Rejects("--backup-schedule", () => BackupSettings.Of("d", Recipient, "0 0 30 2 *", 2));
+        Rejects("s3://BUCKET", () => BackupSettings.Of("gs://b", Recipient, "@daily", 1));
         Rejects("AWS_ACCESS_KEY_ID", () => S3Location.Parse("s3://b", _ => null));
 
         static void Rejects(string text, Func<object?> parse) =>
@@ -125,9 +124,9 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
 
     [Fact]
     public void The_interval_of_a_weekday_schedule_spans_the_weekend() => Assert.Equal(
-        TimeSpan.FromDays(3), BackupSettings.Of("d", Recipient, "0 3 * * 1-5", null)!.LongestInterval(_time.Start));
+        TimeSpan.FromDays(3), BackupSettings.Of("d", Recipient, "0 3 * * 1-5", 2).LongestInterval(_time.Start));
 
-    private BackupScheduler NewLeader() => new(BackupSettings.Of(_scratch.DirectoryPath, Recipient, "@hourly", "2")!,
+    private BackupScheduler NewLeader() => new(BackupSettings.Of(_scratch.DirectoryPath, Recipient, "@hourly", 2),
         Sources, _cluster, server.Host.Client, _time, NullLogger.Instance);
 
     private async Task<JsonObject> CheckAsync(BackupScheduler leader)

@@ -1,3 +1,5 @@
+using System.CommandLine;
+using ControlPlane.Commands;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Commands;
@@ -15,6 +17,8 @@ public sealed class DurationsTests
     [InlineData(93_600, "26h")]
     [InlineData(180_000, "2d2h")]
     [InlineData(864_000, "10d")]
+    [InlineData(94_608_000, "3y")]
+    [InlineData(-60, "0s")]
     public void Ages_are_as_short_as_kubectls(long seconds, string text) =>
         Assert.Equal(text, Durations.Age(TimeSpan.FromSeconds(seconds)));
 
@@ -24,8 +28,9 @@ public sealed class DurationsTests
     [InlineData("1.5h", 5400)]
     [InlineData("2d", 172_800)]
     [InlineData("500ms", 0.5)]
+    [InlineData("0.500000000000000000000s", 0.5)]
     public void Durations_are_parsed(string text, double seconds) =>
-        Assert.Equal(seconds, Durations.Parse(text, "--since").TotalSeconds);
+        Assert.Equal(seconds, Parse(text).TotalSeconds);
 
     [Theory]
     [InlineData("")]
@@ -33,6 +38,22 @@ public sealed class DurationsTests
     [InlineData("s")]
     [InlineData("5x")]
     [InlineData("-5s")]
+    [InlineData("40000d")]
+    [InlineData("9999999999999999999999999999d")]
     public void Invalid_durations_are_rejected(string text) =>
-        Assert.Throws<UsageException>(() => Durations.Parse(text, "--since"));
+        Assert.Throws<UsageException>(() => Parse(text));
+
+    [Theory]
+    [InlineData("90", 90)]
+    [InlineData("0.5", 0.5)]
+    [InlineData("-1", 0)]
+    [InlineData("1m30s", 90)]
+    public void A_flag_that_was_released_with_seconds_accepts_both_forms(string text, double seconds) =>
+        Assert.Equal(seconds, Parse(text, acceptsSeconds: true).TotalSeconds);
+
+    private static TimeSpan Parse(string text, bool acceptsSeconds = false)
+    {
+        var option = new DurationOption("--wait", "") { AcceptsSeconds = acceptsSeconds };
+        return option.Get(new Command("test") { option }.Parse(["--wait", text]));
+    }
 }

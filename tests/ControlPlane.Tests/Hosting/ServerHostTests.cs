@@ -1,4 +1,3 @@
-using System.Net;
 using ControlPlane.Client.Logging;
 using ControlPlane.Harness;
 using ControlPlane.Server.Configuration;
@@ -14,8 +13,10 @@ public sealed class ServerHostTests
     {
         using var scratch = new Scratch();
         var (log, token) = (new ConsoleLog(TextWriter.Null), TestContext.Current.CancellationToken);
-        var settings = new ServerSettings("s1", scratch["s1"], new(IPAddress.Loopback, 0));
-        var custom = settings with { Ranges = new(null, null, "172.30.0.0/24") };
+        var given = new Settings(ServerFlags.Table)
+            .With(ServerFlags.Name, "s1").With(ServerFlags.Data, scratch["s1"]).With(ServerFlags.Listen, "127.0.0.1:0");
+        var settings = new ServerSettings(given);
+        var custom = new ServerSettings(given.With(ServerFlags.ServiceRange, "172.30.0.0/24"));
         await (await ServerHost.StartAsync(custom, log, token)).DisposeAsync();
 
         // A server that joins has the cluster's state, but no certificate from a start with the flag.

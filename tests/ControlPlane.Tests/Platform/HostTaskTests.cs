@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Net;
 using ControlPlane.Client.Logging;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
@@ -98,14 +97,11 @@ public sealed class HostTaskTests : IDisposable
 
     private Task<ServerHost> StartServerAsync()
     {
-        var anyPort = new IPEndPoint(IPAddress.Loopback, 0);
-        var settings = new ServerSettings("s1", _scratch["s1"], anyPort)
-        {
-            DashboardListen = anyPort,
-            EtcdListen = anyPort,
-            HasEtcdTls = false,
-        };
-        return ServerHost.StartAsync(settings, CreateLog(), default);
+        const string AnyPort = "127.0.0.1:0";
+        var given = new Settings(ServerFlags.Table).With(ServerFlags.Name, "s1").With(ServerFlags.Data, _scratch["s1"])
+            .With(ServerFlags.Listen, AnyPort).With(ServerFlags.DashboardListen, AnyPort)
+            .With(ServerFlags.EtcdListen, AnyPort).With(ServerFlags.EtcdTls, "false");
+        return ServerHost.StartAsync(new(given), CreateLog(), default);
     }
 
     private Task UntilRestartedAsync(params string[] including) => TestAgent.UntilAsync(

@@ -16,12 +16,7 @@ internal static class DashboardTokenCommand
             Description = "Names the client. All tokens with one name and namespace are revoked together.",
             DefaultValueFactory = _ => "default",
         };
-        var lifetime = new Option<string>("--ttl")
-        {
-            Description = "Lifetime of the token, from 10m to 87600h.",
-            HelpName = "720h",
-            DefaultValueFactory = _ => "720h",
-        };
+        var lifetime = new DurationOption("--ttl", "Lifetime of the token, from 10m to 87600h.", "720h");
         var list = new Option<bool>("--list") { Description = "List the names that have tokens." };
         var revoke = new Option<bool>("--revoke")
         {
@@ -38,7 +33,7 @@ internal static class DashboardTokenCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var client = parsed.GetValue(name)!;
-            var duration = Durations.Parse(parsed.GetValue(lifetime)!, "--ttl");
+            var duration = lifetime.Get(parsed);
             Validate(client, duration, parsed.GetValue(lifetime)!);
             if (parsed.GetValue(list) && parsed.GetValue(revoke))
             {

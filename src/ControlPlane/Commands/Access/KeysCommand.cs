@@ -21,12 +21,7 @@ internal static class KeysCommand
 
     private static Command Status(Terminal terminal)
     {
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: json (default: text)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption();
         var command = new CommandWithExamples("status",
             "Show the active keys, the progress of a rotation, and the revoked certificates.",
             "controlplane keys status") { output };
@@ -54,7 +49,7 @@ internal static class KeysCommand
             controlplane keys rotate encryption      # also turns encryption on in an upgraded cluster
             """) { kinds, force, timeout };
         return WithAction(command, terminal, (parsed, keys) => keys.RotateAsync(
-            parsed.GetValue(kinds)!, parsed.GetValue(force), Durations.Parse(parsed.GetValue(timeout)!, timeout.Name)));
+            parsed.GetValue(kinds)!, parsed.GetValue(force), timeout.Get(parsed)));
     }
 
     private static Command NewKubeConfig(Terminal terminal)
@@ -80,19 +75,14 @@ internal static class KeysCommand
         {
             Description = "Do not wait for unreachable servers or for agents; those that lag are locked out",
         };
-        var grace = new Option<string>("--grace")
-        {
-            Description = "Time for pods to read their new tokens, after all agents have switched",
-            HelpName = "DURATION",
-            DefaultValueFactory = _ => "2m",
-        };
+        var grace = new DurationOption(
+            "--grace", "Time for pods to read their new tokens, after all agents have switched", "2m");
         var timeout = TimeoutOption();
         var command = new CommandWithExamples("retire",
             "Finish a rotation: reject all certificates and tokens that the old keys signed.",
             "controlplane keys retire") { force, grace, timeout };
         return WithAction(command, terminal, (parsed, keys) => keys.RetireAsync(
-            parsed.GetValue(force), Durations.Parse(parsed.GetValue(grace)!, grace.Name),
-            Durations.Parse(parsed.GetValue(timeout)!, timeout.Name)));
+            parsed.GetValue(force), grace.Get(parsed), timeout.Get(parsed)));
     }
 
     private static Command Revoke(Terminal terminal)
@@ -151,12 +141,7 @@ internal static class KeysCommand
         }
     }
 
-    private static Option<string> TimeoutOption() => new("--timeout")
-    {
-        Description = "How long to wait for each step",
-        HelpName = "DURATION",
-        DefaultValueFactory = _ => "2m",
-    };
+    private static DurationOption TimeoutOption() => new("--timeout", "How long to wait for each step", "2m");
 
     private static Command WithAction(Command command, Terminal terminal, Func<ParseResult, KeysApi, Task> run)
     {

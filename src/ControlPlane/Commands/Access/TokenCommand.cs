@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Access;
 
@@ -12,12 +11,7 @@ internal static class TokenCommand
     public static Command Create(Terminal terminal)
     {
         var command = new Command("token", "Manage the join tokens with which new hosts register as nodes.");
-        var lifetime = new Option<string>("--ttl")
-        {
-            Description = "Lifetime of the token, from 1m to 720h.",
-            HelpName = "24h",
-            DefaultValueFactory = _ => "24h",
-        };
+        var lifetime = new DurationOption("--ttl", "Lifetime of the token, from 1m to 720h.", "24h");
         var node = new Option<string?>("--node")
         {
             Description = "Restrict the token to this node, which may already exist and then keeps its pods.",
@@ -33,7 +27,7 @@ internal static class TokenCommand
         create.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var duration = Durations.Parse(parsed.GetValue(lifetime)!, "--ttl");
+            var duration = lifetime.Get(parsed);
             var body = new JsonObject { ["lifetimeSeconds"] = (long)duration.TotalSeconds };
             if (parsed.GetValue(node) is { } name) body["node"] = name;
             var response =

@@ -25,12 +25,7 @@ internal static class UserCommand
             Required = true,
         };
         var everywhere = new Option<bool>("--all-namespaces", "-A") { Description = "Grant the role cluster-wide." };
-        var lifetime = new Option<string>("--ttl")
-        {
-            Description = "Lifetime of the kubeconfig, from 10m to 87600h.",
-            HelpName = "8760h",
-            DefaultValueFactory = _ => "8760h",
-        };
+        var lifetime = new DurationOption("--ttl", "Lifetime of the kubeconfig, from 10m to 87600h.", "8760h");
         var output = new Option<string?>("--output", "-o")
         {
             Description = "New file to write the kubeconfig to (default: NAME.kubeconfig, which is replaced).",
@@ -47,7 +42,7 @@ internal static class UserCommand
         {
             var (user, roleName) = (parsed.GetValue(name)!, parsed.GetValue(role)!);
             if (UserRecords.NameError(user) is { } error) throw new UsageException($"user name \"{user}\" {error}");
-            var duration = Durations.Parse(parsed.GetValue(lifetime)!, "--ttl");
+            var duration = lifetime.Get(parsed);
             var path = parsed.GetValue(output) ?? $"{user}.kubeconfig";
             if (parsed.GetValue(output) is not null && Path.Exists(path))
             {

@@ -53,12 +53,7 @@ internal static class SnapshotCommand
         {
             Description = "File from `snapshot save` or from a member's data directory",
         };
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: json (default: text)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption();
         var inspect = new CommandWithExamples(
             "inspect", "Verify a snapshot file and summarize its contents. Does not need a server.", """
             controlplane snapshot inspect backup.snap

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Net;
-using System.Net.Sockets;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Quantities;
@@ -37,81 +35,40 @@ internal static class AgentCommand
         AgentFlags.Table.AddFlagsTo(command);
         command.SetAction(async (result, stop) =>
         {
-            var given = Settings.Read(result, AgentFlags.Table);
-            var log = LogSettings.Open(Console.Error, "agent", setting => given[setting]);
+            var given = AgentFlags.Table.Read(result).Validate();
+            var log = LogSettings.Open(Console.Error, "agent", given);
             using var traces = TraceExport.Start("controlplane-agent", log);
-            if (given.IsFlag(AgentFlags.Token))
+            if (result.GetResult(AgentFlags.Token.Flag) is not null)
             {
                 log.LogWarning("--token is deprecated, because every local user can read a command line. Use "
                     + "--token-file or CONTROLPLANE_TOKEN");
             }
 
-            var directory = Path.GetFullPath(given[AgentFlags.Data] ?? ".controlplane-agent");
+            var directory = Path.GetFullPath(given.Get(AgentFlags.Data));
             using var taken = AgentDirectoryLock.Acquire(directory);
-            var (name, simulatedCount) = (given[AgentFlags.Name], given[AgentFlags.SimulatedNodes]);
-            var scope = simulatedCount is null
-                ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
-            // Validate the flags before waiting for a server, so that mistakes are reported immediately.
-            var runtime = RuntimeOf(given[AgentFlags.Runtime]);
-            var registries = RegistriesOf(given[AgentFlags.Registries]);
-            var address = Read(given, AgentFlags.Address, ParseAddress);
-            var labels = Read(given, AgentFlags.Labels, NodeFlagParser.ParseLabels);
-            var taints = Read(given, AgentFlags.Taints, NodeFlagParser.ParseTaints);
-            var capacity = Read(given, AgentFlags.SimulatedCapacity, NodeCapacity.Parse);
-            var count = simulatedCount is null ? (int?)null : Positive(AgentFlags.SimulatedNodes, simulatedCount);
-            var runTime = given[AgentFlags.SimulatedRunSeconds] is { } seconds
-                ? Saturating.Seconds(Positive(AgentFlags.SimulatedRunSeconds, seconds)) : (TimeSpan?)null;
+            var (name, count) = (given.Find(AgentFlags.Name), given.FindValue(AgentFlags.SimulatedNodes));
+            var scope = count is null ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
             var credentials = await ConnectAsync(directory, scope, given, log, stop);
             await using var connector = new AgentConnector(credentials, log);
-            var options = connector.Options(directory) with { NodeName = name, Logger = log };
-            options = options with
-            {
-                Runtime = runtime.Kind,
-                ContainerdSocket = runtime.Socket,
-                Registries = registries,
-                NodeAddress = address,
-                Labels = labels ?? options.Labels,
-                Taints = taints ?? [],
-                SimulatedCapacity = capacity ?? options.SimulatedCapacity,
-                SimulatedRunTime = runTime ?? options.SimulatedRunTime,
-            };
+            var options = Configure(connector.Options(directory), given) with { NodeName = name, Logger = log };
             if (count is not null) options = Simulated(options, count.Value);
             return await RunAsync(options, log, stop);
         });
         return command;
     }
 
-    /// <summary>Parses the runtime flag into a runtime and an optional containerd socket.</summary>
-    /// <exception cref="UsageException">There is no such runtime.</exception>
-    public static (AgentRuntime Kind, string? Socket) RuntimeOf(string? chosen) => chosen?.Split(':', 2) switch
+    /// <summary>Applies the settings of <c>agent</c>, or those of them that <c>dev</c> has.</summary>
+    public static AgentOptions Configure(AgentOptions options, Settings given) => options with
     {
-        null or ["auto"] => (AgentRuntime.Auto, null),
-        ["images"] => (AgentRuntime.Images, null),
-        ["process"] => (AgentRuntime.Process, null),
-        ["oci"] => (AgentRuntime.Oci, null),
-        ["oci", { Length: > 0 } socket] => (AgentRuntime.Oci, socket),
-        _ => throw new UsageException(
-            $"{AgentFlags.Runtime.Flag} {chosen}: expected auto, images, process, oci or oci:SOCKET"),
+        Runtime = given.Get(AgentFlags.Runtime).Kind,
+        ContainerdSocket = given.Get(AgentFlags.Runtime).Socket,
+        Registries = given.Find(AgentFlags.Registries) ?? RegistryAddresses.Default,
+        NodeAddress = given.Find(AgentFlags.Address),
+        Labels = given.Find(AgentFlags.Labels) ?? options.Labels,
+        Taints = given.Find(AgentFlags.Taints) ?? [],
+        SimulatedCapacity = given.Find(AgentFlags.SimulatedCapacity) ?? options.SimulatedCapacity,
+        SimulatedRunTime = Saturating.Seconds(given.Get(AgentFlags.SimulatedRunSeconds)),
     };
-
-    /// <summary>Parses the registries flag, or returns the defaults for null.</summary>
-    /// <exception cref="UsageException">The value is malformed.</exception>
-    public static RegistryAddresses RegistriesOf(string? text)
-    {
-        try
-        {
-            return text is null ? RegistryAddresses.Default : RegistryAddresses.Parse(text);
-        }
-        catch (FormatException wrong)
-        {
-            throw new UsageException($"{AgentFlags.Registries.Flag} {text}: {wrong.Message}");
-        }
-    }
-
-    private static IPAddress ParseAddress(string text) =>
-        IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetwork
-            && address.ToString() == text
-            ? address : throw new FormatException("specify an IPv4 address of this host, such as 10.0.0.7");
 
     /// <summary>Returns the node scope of a simulated agent.</summary>
     /// <param name="name">The prefix of the node names, or null for the default.</param>
@@ -211,24 +168,6 @@ internal static class AgentCommand
             throw new CommandException($"--token-file {path}: {rejected.Message}");
         }
     }
-
-    private static T? Read<T>(Settings given, Setting setting, Func<string, T> parse) where T : class
-    {
-        if (given[setting] is not { } text) return null;
-        try
-        {
-            return parse(text);
-        }
-        catch (FormatException wrong)
-        {
-            throw new UsageException($"{setting.Flag} {text}: {wrong.Message}");
-        }
-    }
-
-    /// <exception cref="UsageException">The value is not a positive integer.</exception>
-    public static int Positive(Setting setting, string text) => int.TryParse(text, out var number) && number > 0
-        ? number
-        : throw new UsageException($"{setting.Flag} {text}: expected a positive integer");
 
     private static string Count(IReadOnlyCollection<string> nodes) =>
         nodes.Count == 1

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Errors;
@@ -31,29 +30,6 @@ internal static class DevCommand
 
     public static Command Create(Terminal terminal)
     {
-        var data = new Option<string>("--data")
-        {
-            Description = "Data directory.",
-            HelpName = "DIR",
-            DefaultValueFactory = _ => ".controlplane",
-        };
-        var listen = new Option<string>("--listen")
-        {
-            Description = "Listen address of the API; port 0 picks a free port.",
-            HelpName = "HOST:PORT",
-            DefaultValueFactory = _ => "127.0.0.1:6443",
-        };
-        var dashboard = new Option<string>("--dashboard-listen")
-        {
-            Description = "Listen address of the dashboard; port 0 picks a free port.",
-            HelpName = "HOST:PORT",
-            DefaultValueFactory = _ => "127.0.0.1:8080",
-        };
-        var kubeconfig = new Option<string?>("--kubeconfig")
-        {
-            Description = "Kubeconfig file to write (default DIR/kubeconfig); ~/.kube/config is never modified.",
-            HelpName = "FILE",
-        };
         var apply = new Option<string[]>("--apply")
         {
             Description = "Apply these manifests after startup and stream their progress; can be repeated.",
@@ -68,50 +44,6 @@ internal static class DevCommand
         {
             Description = "Exit when every applied Job has finished: with 0 if all completed, 1 if any failed.",
         };
-        var nodes = new Option<string?>("--simulated-nodes")
-        {
-            Description = "Add N simulated nodes that run nothing.",
-            HelpName = "N",
-        };
-        var runtime = new Option<string?>(AgentFlags.Runtime.Flag)
-        {
-            Description = AgentFlags.Runtime.Help,
-            HelpName = AgentFlags.Runtime.Placeholder,
-        };
-        var registries = new Option<string?>(AgentFlags.Registries.Flag)
-        {
-            Description = AgentFlags.Registries.Help,
-            HelpName = AgentFlags.Registries.Placeholder,
-        };
-        var etcd = new Option<string?>("--etcd-listen")
-        {
-            Description = "Listen address of the etcd v3 API (default: disabled).",
-            HelpName = "HOST:PORT",
-        };
-        var etcdTls = new Option<bool>("--etcd-tls")
-        {
-            Description = "If false, serve the etcd API without TLS or authentication, so that every local user "
-                + "can read and write everything.",
-            HelpName = "true|false",
-            DefaultValueFactory = _ => true,
-        };
-        var etcdServers = new Option<string?>("--etcd-servers")
-        {
-            Description = "Store data in this existing etcd cluster instead of in DIR.",
-            HelpName = "URL,…",
-        };
-        var userNamespace = new Option<bool>("--user-namespace")
-        {
-            Description = "Without root, run in a user namespace, so that pods can use images and volumes. If false, "
-                + "pods run as host processes and can use setuid binaries such as sudo.",
-            HelpName = "true|false",
-            DefaultValueFactory = _ => true,
-        };
-        static Option<string?> OptionOf(Setting one) =>
-            new(one.Flag) { Description = one.Help, HelpName = one.Placeholder };
-        var (pods, services) = (OptionOf(ServerFlags.ClusterCidr), OptionOf(ServerFlags.ServiceRange));
-        var (origins, mesos) = (OptionOf(ServerFlags.AllowedOrigins), OptionOf(ServerFlags.MesosListen));
-        var ingress = new DevIngress();
         var command = new CommandWithExamples(
             "dev", "Run a whole cluster in one process: server, agent and dashboard, as the current user.",
             """
@@ -122,20 +54,14 @@ internal static class DevCommand
             controlplane dev --data ./try --listen 127.0.0.1:0 --simulated-nodes 100
             """)
         {
-            data, listen, dashboard, kubeconfig, demo, apply, untilComplete, nodes, runtime, registries, etcd, etcdTls,
-            etcdServers, userNamespace,
-            pods, services, origins, mesos, ingress.Http, ingress.Https,
+            demo, apply, untilComplete,
         };
-        foreach (var row in LogSettings.Rows)
-        {
-            command.Add(new Option<string?>(row.Flag) { Description = row.Help, HelpName = row.Placeholder });
-        }
-
+        DevFlags.Table.AddFlagsTo(command, hasConfigFile: false);
         command.SetAction(async (result, stop) =>
         {
-            var log = LogSettings.Open(
-                terminal.Error, "server", row => result.GetValue<string?>(row.Flag) ?? row.FromEnvironment);
-            var directory = Path.GetFullPath(result.GetValue(data)!);
+            var given = DevFlags.Read(result, row => row.FromEnvironment);
+            var log = LogSettings.Open(terminal.Error, "server", given);
+            var directory = Path.GetFullPath(given.Get(ServerFlags.Data));
             var paths = result.GetValue(apply)!;
             var isDemo = result.GetValue(demo);
             if (result.GetValue(untilComplete) && paths.Length == 0 && !isDemo)
@@ -144,50 +70,31 @@ internal static class DevCommand
                     "--until-complete needs --apply FILE|DIR or --demo: there is nothing to wait for");
             }
 
-            var simulatedCount = result.GetValue(nodes) is { } text
-                ? AgentCommand.Positive(AgentFlags.SimulatedNodes, text) : 0;
-            var chosen = AgentCommand.RuntimeOf(result.GetValue(runtime) ?? AgentFlags.Runtime.FromEnvironment);
-            var addresses = AgentCommand.RegistriesOf(result.GetValue(registries));
+            var simulatedCount = given.FindValue(AgentFlags.SimulatedNodes) ?? 0;
+            var chosen = given.Get(AgentFlags.Runtime);
             var namespaceError = Environment.IsPrivilegedProcess || chosen.Kind == AgentRuntime.Oci ? null
-                : result.GetValue(userNamespace) ? Rootless.Enter() : "--user-namespace is false";
+                : given.Get(DevFlags.UserNamespace) ? Rootless.Enter() : "--user-namespace is false";
             // Read the manifests first, so that an invalid file fails before anything starts.
             var manifests = paths.Length == 0 ? [] : await Manifests.ReadAsync(paths, terminal.In, stop);
             if (isDemo) manifests = [.. Manifests.Demo(), .. manifests];
-            var settings = new ServerSettings(
-                "dev", directory, Addresses.ParseListenAddress(result.GetValue(listen)!, "--listen"))
+            var settings = new ServerSettings(given.With(ServerFlags.Name, "dev").With(ServerFlags.Data, directory))
             {
-                DashboardListen = Addresses.ParseListenAddress(result.GetValue(dashboard)!, "--dashboard-listen"),
                 NodeLoss = simulatedCount > QuickNodesMax ? new() : NodeLossTimes.Quick,
-                Etcd = EtcdSettings.Of(result.GetValue(etcdServers), null, null, null, null),
-                EtcdListen = result.GetValue(etcd) is { } etcdAddress
-                    ? Addresses.ParseListenAddress(etcdAddress, "--etcd-listen") : null,
-                MesosListen = result.GetValue(mesos) is { } mesosAddress
-                    ? Addresses.ParseListenAddress(mesosAddress, mesos.Name) : null,
-                HasEtcdTls = result.GetValue(etcdTls),
-                Ranges = ServerCommand.RangesOf(result.GetValue(pods), null, result.GetValue(services)),
-                AllowedOrigins = Addresses.ParseOrigins(result.GetValue(origins) ?? "", origins.Name),
             };
-            var configPath = Path.GetFullPath(result.GetValue(kubeconfig) ?? Path.Combine(directory, "kubeconfig"));
+            var configPath = Path.GetFullPath(given.Find(DevFlags.KubeConfig) ?? Path.Combine(directory, "kubeconfig"));
             foreach (var line in Rootless.Limitations(chosen.Kind, namespaceError))
             {
                 terminal.Error.WriteLine($"Note: {line}");
             }
 
-            var run = new Run(terminal, log, directory, configPath, simulatedCount, options => options with
-            {
-                Runtime = chosen.Kind,
-                ContainerdSocket = chosen.Socket,
-                Registries = addresses,
-            }, ingress.NodePatchOf(result));
-            return await run.RunAsync(
-                EtcdSettings.Validate(settings), manifests, isDemo, result.GetValue(untilComplete), stop);
+            var run = new Run(terminal, log, directory, configPath, simulatedCount, given);
+            return await run.RunAsync(settings, manifests, isDemo, result.GetValue(untilComplete), stop);
         });
         return command;
     }
 
-    /// <param name="configure">Configures the agent that runs real pods.</param>
     private sealed class Run(Terminal terminal, ConsoleLog log, string directory, string kubeconfig, int simulatedNodes,
-        Func<AgentOptions, AgentOptions> configure, JsonObject ingressPatch)
+        Settings given)
     {
         public async Task<int> RunAsync(ServerSettings settings,
             IReadOnlyList<ManifestItem> manifests, bool isDemo, bool untilComplete, CancellationToken stop)
@@ -216,7 +123,7 @@ internal static class DevCommand
                 Logger = log.For("agent"),
                 HiddenDirectories = [directory],
             };
-            var agents = new List<AgentHost> { new(configure(own)) };
+            var agents = new List<AgentHost> { new(AgentCommand.Configure(own, given)) };
             if (simulatedConnector is not null)
             {
                 var options = simulatedConnector.Options(Path.Combine(directory, "simulated-agent")) with
@@ -281,7 +188,7 @@ internal static class DevCommand
             {
                 await agent.WhenRegistered;
                 if (!agent.NodeNames.Contains(AgentOptions.DefaultNodeName)) return;
-                await DevIngress.ApplyAsync(server.Client, ingressPatch, stop);
+                await DevIngress.ApplyAsync(server.Client, given, stop);
             }
             catch (Exception error) when (error is NodeNameTakenException or ApiException)
             {

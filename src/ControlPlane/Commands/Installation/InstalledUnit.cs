@@ -26,9 +26,9 @@ internal sealed partial record InstalledUnit(string UnitPath, string? Data, stri
         var variables = ValueOf(lines, "EnvironmentFile")?.TrimStart('-') is { } file && File.Exists(file)
             ? File.ReadAllLines(file) : [];
         var isAgent = command.Name == "agent";
-        var settings = Settings.Read(flags, isAgent ? AgentFlags.Table : ServerFlags.Table, directory);
-        settings.Variables = setting => ValueOf(variables, setting.Variable)?.Trim('"', '\'');
-        var data = isAgent ? settings[AgentFlags.Data] ?? ".controlplane-agent" : settings[ServerFlags.Data];
+        var settings = (isAgent ? AgentFlags.Table : ServerFlags.Table).Read(
+            flags, setting => ValueOf(variables, setting.Variable)?.Trim('"', '\''), directory);
+        var data = settings.Find(isAgent ? AgentFlags.Data : ServerFlags.Data);
         return new(path, data is null ? null : Path.GetFullPath(data, directory),
             isAgent ? settings[AgentFlags.Runtime] : null);
     }

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Diagnostics;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
-using ControlPlane.Commands.Daemons;
 using ControlPlane.Hosting;
 using ControlPlane.Server.Messages;
 
@@ -38,7 +37,8 @@ internal static class UninstallCommand
         {
             if (parsed.GetValue(data) == "") throw new UsageException("--data is empty; name a directory");
             var (units, paths) = Select([agent, server], parsed.GetValue(data));
-            var socket = AgentCommand.RuntimeOf(parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime).Socket;
+            var socket = (parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime) is { } chosen
+                ? AgentFlags.Runtime.Parse(chosen).Socket : null;
             foreach (var unit in units) await SystemctlAsync(["disable", "--now", Path.GetFileName(unit.UnitPath)]);
             foreach (var path in paths)
             {

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 
 namespace ControlPlane.Commands.Membership;
@@ -17,12 +16,7 @@ internal static class MemberCommand
 
     private static CommandWithExamples List(Terminal terminal)
     {
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: json (default: a table)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption("a table");
         var list = new CommandWithExamples(
             "list", "List the members, including the leader and any that are unreachable.", """
             controlplane member list
@@ -84,18 +78,17 @@ internal static class MemberCommand
 
     private static CommandWithExamples Promote(Terminal terminal)
     {
-        var wait = new Option<double>("--wait")
+        var wait = new DurationOption("--wait", "How long to wait for it to catch up (default: fail immediately)")
         {
-            Description = "Seconds to wait for it to catch up (default: fail immediately)",
-            HelpName = "SECONDS",
+            AcceptsSeconds = true,
         };
         var force = new Option<bool>("--force") { Description = "Promote it even if it lacks image blobs" };
         return Change(terminal, "promote", "Promote a learner to a voter once it has the log and the image blobs.",
-            "controlplane member promote s4\ncontrolplane member promote s4 --wait 60",
+            "controlplane member promote s4\ncontrolplane member promote s4 --wait 1m",
             [wait, force], async (cluster, parsed, nameOrId, cancellationToken) =>
             {
                 var promoted = await MemberApi.PromoteAsync(cluster, terminal, nameOrId,
-                    Saturating.Seconds(parsed.GetValue(wait)), parsed.GetValue(force), cancellationToken);
+                    wait.Get(parsed), parsed.GetValue(force), cancellationToken);
                 return $"member {promoted["name"]} promoted to voter";
             });
     }

@@ -47,12 +47,7 @@ internal static class GetCommand
             Description = "Filter by field selector, such as status.phase=Running",
             HelpName = "FIELDS",
         };
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: wide, yaml, json or name (default: a table)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("wide", "yaml", "json", "name");
+        var output = new OutputOption("a table", ["wide", "yaml", "json", "name"]);
         var watch = new Option<bool>("--watch", "-w") { Description = "After listing, watch for changes" };
         var command = new CommandWithExamples("get", "List or show objects.", """
             controlplane get pods                         # a table

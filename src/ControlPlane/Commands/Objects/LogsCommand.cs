@@ -34,11 +34,7 @@ internal static class LogsCommand
         };
         var follow = new Option<bool>("--follow", "-f") { Description = "Stream new output" };
         var tail = new Option<long?>("--tail") { Description = "Show only the last N lines", HelpName = "N" };
-        var since = new Option<string?>("--since")
-        {
-            Description = "Show only lines newer than a duration, such as 30s or 5m",
-            HelpName = "TIME",
-        };
+        var since = new DurationOption("--since", "Show only lines newer than a duration, such as 30s or 5m");
         var previous = new Option<bool>("--previous", "-p") { Description = "Show the previous container's logs" };
         var timestamps = new Option<bool>("--timestamps") { Description = "Prefix each line with a timestamp" };
         var command = new CommandWithExamples("logs", "Print the logs of a container.", """
@@ -63,7 +59,7 @@ internal static class LogsCommand
                 parsed.GetValue(previous),
                 parsed.GetValue(timestamps),
                 parsed.GetValue(tail) is >= 0 and var lines ? lines : null,
-                parsed.GetValue(since) is { } text ? Durations.Parse(text, "--since") : null);
+                since.Find(parsed));
             using var cluster = options.Connect(parsed, terminal);
             var (pod, failed) = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
             query = query with { Container = query.Container ?? failed };

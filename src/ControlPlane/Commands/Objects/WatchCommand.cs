@@ -28,12 +28,7 @@ internal static class WatchCommand
             Description = "Filter by field selector",
             HelpName = "FIELDS",
         };
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "json, one event per line (default: text)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption { Description = "json, one event per line (default: text)" };
         var command = new CommandWithExamples("watch", "Print a line for every change until interrupted.", """
             controlplane watch pods
             controlplane watch job/pi

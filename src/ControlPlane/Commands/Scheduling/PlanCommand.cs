@@ -16,12 +16,7 @@ internal static class PlanCommand
             HelpName = "FILE|DIR",
             Required = true,
         };
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: json (default: text)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption();
         var command = new CommandWithExamples("plan",
             "Show where a manifest's pods would run, which pods they would preempt, and which would stay pending.", """
             controlplane plan -f web.yaml

@@ -69,12 +69,7 @@ internal static class SimulateCommand
             Description = "With --compare, write a chart of pool usage over time",
             HelpName = "FILE",
         };
-        var output = new Option<string?>("--output", "-o")
-        {
-            Description = "Output format: json (default: text)",
-            HelpName = "FORMAT",
-        };
-        output.AcceptOnlyFromAmong("json");
+        var output = new OutputOption();
         var command = new CommandWithExamples("simulate",
             "Replay a cluster trace through the scheduler and report how well it packs the nodes.", """
             controlplane simulate --nodes nodes.csv --trace pods.csv
