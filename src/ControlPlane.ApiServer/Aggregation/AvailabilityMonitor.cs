@@ -3,6 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Pipeline;
@@ -102,9 +103,8 @@ internal sealed partial class AvailabilityMonitor(
         }
         catch (BackendException failure)
         {
-            return failure.GetBaseException() is ApiException { Message: var cause }
-                && cause.StartsWith("no endpoints", StringComparison.Ordinal)
-                ? Result(false, "MissingEndpoints", $"{cause} in \"{target.Namespace}\"")
+            return failure.GetBaseException() is ApiException cause && cause.HasCause(StatusCauses.NoEndpoints)
+                ? Result(false, "MissingEndpoints", $"{cause.Message} in \"{target.Namespace}\"")
                 : Result(false, "FailedDiscoveryCheck", $"failing or missing response: {failure.Message}");
         }
 

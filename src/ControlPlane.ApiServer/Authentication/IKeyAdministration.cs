@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.ApiServer.Authentication;
 
-/// <summary>Rotates keys and revokes certificates. The executable implements it, because it holds the keys.</summary>
+/// <summary>Rotates keys and revokes certificates. ControlPlane.Server implements it, as it holds the keys.</summary>
 public interface IKeyAdministration
 {
     /// <summary>Followed by an action. All actions are POST, and all but one are for administrators.</summary>

@@ -1,12 +1,13 @@
 using System.Globalization;
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Images;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
+using static ControlPlane.ApiServer.Administration.AdministrationBodies;
 
 namespace ControlPlane.ApiServer.Http;
 
@@ -26,7 +27,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         string[] parts = [.. path[Root.Length..].Split('/').Select(Uri.UnescapeDataString)];
         if (parts is ["members"] && (HttpMethods.IsGet(method) || HttpMethods.IsHead(method)))
         {
-            await SmallBody.RespondAsync(http, await ListAsync(http));
+            await SmallBody.RespondAsync(http, ToDocument(await ListAsync(http)));
             return true;
         }
 
@@ -52,22 +53,22 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         switch (method, parts)
         {
             case ("POST", ["members"]):
-                var body = await SmallBody.ReadAsync(http);
-                await RespondAsync(
-                    http, await operations.AddLearnerAsync(body.Text("name"), body.Text("peerAddress"), aborted));
+                var body = await ReadAsync(http);
+                await RespondAsync(http, await operations.AddLearnerAsync(
+                    Require(body.Name, "name"), Require(body.PeerAddress, "peerAddress"), aborted));
                 break;
             case ("POST", ["members", var nameOrId, "promote"]):
                 await RespondAsync(http, await operations.PromoteAsync(Find(nameOrId), aborted));
                 break;
             case ("PUT", ["members", var nameOrId]):
-                var address = (await SmallBody.ReadAsync(http)).Text("peerAddress");
+                var address = Require((await ReadAsync(http)).PeerAddress, "peerAddress");
                 await RespondAsync(http, await operations.UpdateAddressAsync(Find(nameOrId), address, aborted));
                 break;
             case ("DELETE", ["members", var nameOrId]):
                 await RespondAsync(http, await operations.RemoveAsync(Find(nameOrId), aborted));
                 break;
             case ("POST", ["move-leader"]):
-                var target = (await SmallBody.ReadAsync(http)).TextOrNull("target");
+                var target = (await ReadAsync(http)).Target is { } given ? Require(given, "target") : null;
                 await RespondAsync(
                     http, await operations.MoveLeaderAsync(target is null ? null : Find(target), aborted));
                 break;
@@ -82,20 +83,17 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
     }
 
     // The census waits for servers that are down, so a client has to ask for it.
-    private async Task<JsonObject> ListAsync(HttpContext http)
+    private async Task<MemberListing> ListAsync(HttpContext http)
     {
         var census = images is null || http.Request.Query["blobs"] != "true" ? null
             : await images.TakeCensusAsync(isForChange: false, http.RequestAborted);
-        var list = new JsonObject
+        var list = new MemberListing([.. store.Members.Select(member => Describe(member, census?.ReportOf(member)))],
+            members?.State.Cluster.ToString(), members?.State.VersionFloor);
+        return census?.Lost is not { Count: > 0 } lost ? list : list with
         {
-            ["members"] = new JsonArray([.. store.Members.Select(member => ToJson(member, census?.ReportOf(member)))]),
-            ["clusterId"] = members?.State.Cluster.ToString(),
-            ["versionFloor"] = members?.State.VersionFloor,
+            LostBlobs = lost.Count,
+            LostImages = http.Caller().IsIn(Caller.Masters) ? RegistryImage.NamesOf(census.Images, lost) : null,
         };
-        if (census?.Lost is not { Count: > 0 } lost) return list;
-        list["lostBlobs"] = lost.Count;
-        if (http.Caller().IsIn(Caller.Masters)) list["lostImages"] = RegistryImage.NamesOf(census.Images, lost);
-        return list;
     }
 
     private MemberId Find(string nameOrId)
@@ -112,33 +110,25 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
             + $" {string.Join(", ", store.Members.Select(member => member.Name))}");
     }
 
-    private static JsonObject ToJson(MemberStatus member, BlobReport? blobs = null)
-    {
-        var document = new JsonObject
-        {
-            ["name"] = member.Name,
-            ["id"] = member.Id.ToString(),
-            ["role"] = member.Role.ToString().ToLowerInvariant(),
-            ["peerAddress"] = member.PeerAddress,
-            ["state"] = StateOf(member),
-        };
-        if (member is { HasStarted: true, UnreachableSince: { } since })
-        {
-            document["unreachableSince"] = Timestamps.Format(since);
-        }
+    private static async Task<MemberRequest> ReadAsync(HttpContext http) =>
+        ReadRequest<MemberRequest>((await SmallBody.ReadAsync(http)).Document);
 
-        if (member.IsDiskFull) document["diskFull"] = true;
-        if (blobs is not null) document["missingBlobs"] = blobs.Missing.Count;
-        if (blobs is { Missing.Count: > 0, Problem: { } problem }) document["blobProblem"] = problem;
-        if (member.MatchIndex is { } match) document["matchIndex"] = match;
-        if (member.VersionLevel is { } level) document["versionLevel"] = level;
-        return document;
-    }
+    private static string Require(string? value, string field) => value is { Length: > 0 } ? value
+        : throw ApiErrors.BadRequest($"{field}: {(value is null ? "is required" : "must be a non-empty string")}");
+
+    private static ListedMember Describe(MemberStatus member, BlobReport? blobs = null) => new(
+        member.Name, member.Id.ToString(), member.Role.ToString().ToLowerInvariant(), member.PeerAddress,
+        StateOf(member),
+        UnreachableSince: member is { HasStarted: true, UnreachableSince: { } since } ? Timestamps.Format(since) : null,
+        DiskFull: member.IsDiskFull ? true : null,
+        MissingBlobs: blobs?.Missing.Count,
+        BlobProblem: blobs is { Missing.Count: > 0 } ? blobs.Problem : null,
+        member.MatchIndex, member.VersionLevel);
 
     private static string StateOf(MemberStatus member)
     {
-        if (!member.HasStarted) return "not started";
-        return member.UnreachableSince is null ? "reachable" : "unreachable";
+        if (!member.HasStarted) return ListedMember.NotStarted;
+        return member.UnreachableSince is null ? ListedMember.Reachable : ListedMember.Unreachable;
     }
 
     private static async Task RespondAsync(HttpContext http, MembershipOutcome outcome)
@@ -146,7 +136,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         switch (outcome)
         {
             case MembershipOutcome.Done(var member):
-                await SmallBody.RespondAsync(http, ToJson(member));
+                await SmallBody.RespondAsync(http, ToDocument(Describe(member)));
                 break;
             case MembershipOutcome.Rejected(var problem, var reason):
                 throw problem switch

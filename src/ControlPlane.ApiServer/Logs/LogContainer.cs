@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 
 namespace ControlPlane.ApiServer.Logs;
 
@@ -61,9 +62,9 @@ internal static class LogContainer
         // A terminated pod without container statuses can still have a log, so let the agent decide.
         if (pod.Object("status").Text("phase") is "Succeeded" or "Failed") return;
         var reason = state.Object("waiting").Text("reason") is { Length: > 0 } given ? given : "ContainerCreating";
-        throw ApiErrors.BadRequest(reason is "ErrImagePull" or "ImagePullBackOff"
-            ? $"container \"{container}\" in pod \"{podName}\" is waiting to start: trying and failing to pull image"
-            : $"container \"{container}\" in pod \"{podName}\" is waiting to start: {reason}");
+        if (reason is "ErrImagePull" or "ImagePullBackOff") reason = "trying and failing to pull image";
+        throw ApiErrors.BadRequest($"container \"{container}\" in pod \"{podName}\" is waiting to start: {reason}")
+            .WithCause(StatusCauses.ContainerWaiting);
     }
 
     private static JsonObject? StatusOf(JsonObject? status, string container)

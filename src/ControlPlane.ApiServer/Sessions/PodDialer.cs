@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
@@ -54,7 +55,12 @@ internal sealed class PodDialer(ApiPipeline pipeline, AgentSessions sessions)
             where endpoint.Flag("conditions", "ready") != false && endpoint.Text("targetRef", "kind") == "Pod"
                 && endpoint.Text("targetRef", "name").Length > 0 && target.Number("port") is not null
             select (Pod: endpoint.Text("targetRef", "name"), Port: $"{target.Number("port")}")).ToList();
-        if (targets.Count == 0) throw ApiErrors.ServiceUnavailable($"no endpoints available for service \"{name}\"");
+        if (targets.Count == 0)
+        {
+            throw ApiErrors.ServiceUnavailable($"no endpoints available for service \"{name}\"")
+                .WithCause(StatusCauses.NoEndpoints);
+        }
+
         var (pod, targetPort) = targets[Random.Shared.Next(targets.Count)];
         return await DialPodAsync(new(Pod.Resource, @namespace, pod), targetPort, cancellationToken);
     }

@@ -115,15 +115,12 @@ internal static class IdentityResolver
         new MemberIdentity(Guid.Empty, 0, options.Name), new PeerInfo(options.Name, diskId, options.Level),
         options.PeerAdvertise ?? options.PeerListen ?? "", options.Tls, allowList: null)
     {
-        Rejection = new HelloResponse(ConnectionRejection.Empty, EmptyReason(options.Name, options)),
+        Rejection = EmptyResponse(options.Name, options),
     };
 
-    // Peers compare this string, so a server with another name or initial cluster does not count as empty.
-    private static string EmptyReason(string name, ReplicaOptions options)
-    {
-        var names = options.InitialCluster.Select(member => member.Name).Order(StringComparer.Ordinal);
-        return $"{name} is empty too and waits for the cluster of {string.Join(", ", names)}";
-    }
+    // A server with another name or initial cluster has another response, and so does not count as empty.
+    private static HelloResponse EmptyResponse(string name, ReplicaOptions options) =>
+        HelloResponse.Empty(name, options.InitialCluster.Select(member => member.Name));
 
     private static void LogWaiting(
         ReplicaOptions options, IReadOnlyList<PeerAddress> others, string problem) => options.Logger.LogWarning(
@@ -166,8 +163,7 @@ internal static class IdentityResolver
                 {
                     throw new UnusableDataDirectoryException(rejected.Message, rejected);
                 }
-                catch (RejectedException rejected) when (rejected.Rejection == ConnectionRejection.Empty
-                    && rejected.Message.EndsWith($": {EmptyReason(peer.Name, options)}", StringComparison.Ordinal))
+                catch (RejectedException rejected) when (rejected.Response == EmptyResponse(peer.Name, options))
                 {
                     emptyCount++;
                 }

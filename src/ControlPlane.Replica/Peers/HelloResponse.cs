@@ -12,6 +12,14 @@ internal sealed record HelloResponse(ConnectionRejection Rejection, string Reaso
 {
     public static readonly HelloResponse Accepted = new(ConnectionRejection.None, "");
 
+    /// <summary>
+    /// The response of a member without data. Its reason is wire format and must not be reworded: peers compare it,
+    /// and released ones reject a response with more fields.
+    /// </summary>
+    public static HelloResponse Empty(string name, IEnumerable<string> initialMembers) => new(ConnectionRejection.Empty,
+        $"{name} is empty too and waits for the cluster of "
+        + string.Join(", ", initialMembers.Order(StringComparer.Ordinal)));
+
     public byte[] Encode() => Pack.Write(this, static (ref MessagePackWriter writer, HelloResponse response) =>
     {
         writer.WriteArrayHeader(2);

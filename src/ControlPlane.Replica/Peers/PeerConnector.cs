@@ -52,12 +52,7 @@ internal sealed class PeerConnector(
             var response = await Frame.ReadAsync(stream, cancellationToken)
                 ?? throw new IOException($"{target} closed the connection without a response");
             var handshake = HelloResponse.Decode(response);
-            if (handshake.Rejection != ConnectionRejection.None)
-            {
-                throw new RejectedException(
-                    handshake.Rejection, $"{target} rejected the connection: {handshake.Reason}");
-            }
-
+            if (handshake.Rejection != ConnectionRejection.None) throw new RejectedException(target, handshake);
             return stream;
         }
         catch (Exception exception) when (exception is SocketException or AuthenticationException

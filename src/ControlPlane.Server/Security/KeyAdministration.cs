@@ -2,10 +2,12 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
 using ControlPlane.Server.Messages;
+using static ControlPlane.ApiServer.Administration.AdministrationBodies;
 
 namespace ControlPlane.Server.Security;
 
@@ -21,12 +23,13 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
     private readonly KeyRecords _reports = new(store, KeyRecords.Servers);
     private readonly KeyRecords _revoked = new(store, KeyRecords.Revoked);
 
-    public async Task<JsonObject> RunAsync(string action, JsonObject body, Caller caller,
+    public async Task<JsonObject> RunAsync(string action, JsonObject document, Caller caller,
         X509Certificate2? certificate, CancellationToken cancellationToken)
     {
+        var body = ReadRequest<KeysRequest>(document);
         if (action == IKeyAdministration.AgentAction)
         {
-            return await ServeAgentAsync(body, caller, certificate, cancellationToken);
+            return ToDocument(await ServeAgentAsync(body, caller, certificate, cancellationToken));
         }
 
         await _revoked.CatchUpAsync(cancellationToken);
@@ -37,12 +40,12 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
             if (certificate is not null && identity.Trust.RejectionOf(certificate)()) throw ApiErrors.Unauthorized();
             return action switch
             {
-                "status" => Status(),
-                "prepare" => Prepare(body),
-                "activate" => Activate(body),
-                "retire" => Retire(body, certificate),
-                "credentials" => IssueCredentials(caller),
-                "revoke" => await RevokeAsync(body, certificate, cancellationToken),
+                "status" => ToDocument(Status()),
+                "prepare" => ToDocument(Prepare(body)),
+                "activate" => ToDocument(Activate(body)),
+                "retire" => ToDocument(Retire(body, certificate)),
+                "credentials" => ToDocument(IssueCredentials(caller)),
+                "revoke" => ToDocument(await RevokeAsync(body, certificate, cancellationToken)),
                 _ => throw ApiErrors.NotServed(),
             };
         }
@@ -52,51 +55,40 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
         }
     }
 
-    private static JsonArray ArrayOf(IEnumerable<string> texts) => [.. texts.Select(text => JsonValue.Create(text))];
-
-    private async Task<JsonObject> ServeAgentAsync(
-        JsonObject body, Caller caller, X509Certificate2? certificate, CancellationToken cancellationToken)
+    private async Task<AgentKeys> ServeAgentAsync(
+        KeysRequest body, Caller caller, X509Certificate2? certificate, CancellationToken cancellationToken)
     {
         var keys = identity.Keys;
-        if (keys.Previous is not null && NodeScope.Of(caller) is { } scope && body.Text("tokenKey") == keys.TokenKeyId
+        if (keys.Previous is not null && NodeScope.Of(caller) is { } scope && body.TokenKey == keys.TokenKeyId
             && certificate?.Issuer == keys.Active.Authority.Certificate.Subject)
         {
             await _agents.PutAsync(scope.Pattern, new() { ["epoch"] = keys.Active.Epoch }, cancellationToken);
         }
 
-        return new() { ["authorities"] = keys.AuthorityPem, ["tokenKey"] = keys.TokenKeyId };
+        return new(keys.AuthorityPem, keys.TokenKeyId);
     }
 
-    private JsonObject Status()
+    private KeysStatus Status()
     {
         var keys = identity.Keys;
         var encryptionKey = store is IMemberOperations ? keys.Active.EncryptionKeyId : null;
-        return new()
-        {
-            ["version"] = keys.Version,
-            ["phase"] = keys.Next is not null ? "prepared" : keys.Previous is not null ? "activated" : "idle",
-            ["ca"] = keys.Active.Authority.Certificate.Subject,
-            ["caExpires"] = Timestamps.Format(keys.Active.Authority.Certificate.NotAfter.ToUniversalTime()),
-            ["tokenKey"] = keys.TokenKeyId,
-            ["encryptionKey"] = encryptionKey,
-            ["servers"] = new JsonArray([.. store.Members.Select(member => new JsonObject
-            {
-                ["name"] = member.Name,
-                ["reachable"] = member.UnreachableSince is null,
-                ["current"] = _reports.Find(member.Name).Text("version") == keys.Version,
-                ["encrypted"] = _reports.Find(member.Name).Text("encryptedWith") == encryptionKey,
-            })]),
-            ["pendingNodes"] = ArrayOf(PendingNodes(keys)),
-            ["revoked"] = ArrayOf(identity.Revoked.Entries),
-        };
+        var phase = keys.Next is not null ? KeysStatus.Prepared
+            : keys.Previous is not null ? KeysStatus.Activated : KeysStatus.Idle;
+        var authority = keys.Active.Authority.Certificate;
+        var servers = store.Members.Select(member => new ServerKeys(member.Name,
+            Reachable: member.UnreachableSince is null,
+            Current: _reports.Find(member.Name).Text("version") == keys.Version,
+            Encrypted: _reports.Find(member.Name).Text("encryptedWith") == encryptionKey));
+        return new(keys.Version, phase, authority.Subject, Timestamps.Format(authority.NotAfter.ToUniversalTime()),
+            keys.TokenKeyId, encryptionKey, [.. servers], [.. PendingNodes(keys)], [.. identity.Revoked.Entries]);
     }
 
-    private JsonObject Prepare(JsonObject body)
+    private KeysStatus Prepare(KeysRequest body)
     {
-        var kinds = body.Texts("kinds");
+        var kinds = body.Kinds ?? [];
         if (kinds.Count == 0 || kinds.Except(["ca", "token", "encryption"]).Any())
         {
-            throw ApiErrors.BadRequest($"kinds: {Fields.Show(body["kinds"])} must list ca, token or encryption");
+            throw ApiErrors.BadRequest($"kinds: [{string.Join(", ", kinds)}] must list ca, token or encryption");
         }
 
         var keys = RequireAgreement(body);
@@ -117,11 +109,11 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
         return Replace(keys, keys.Prepare(next with { EncryptionKeyId = key.Id }), key);
     }
 
-    private JsonObject Activate(JsonObject body) => RequireAgreement(body) is { Next: not null } keys
+    private KeysStatus Activate(KeysRequest body) => RequireAgreement(body) is { Next: not null } keys
         ? Replace(keys, keys.Activate())
         : throw ApiErrors.NotNow("no keys are prepared; run `controlplane keys rotate`");
 
-    private JsonObject Retire(JsonObject body, X509Certificate2? certificate)
+    private KeysStatus Retire(KeysRequest body, X509Certificate2? certificate)
     {
         var keys = RequireAgreement(body);
         if (keys.Previous is null) throw ApiErrors.NotNow("there are no old keys; run `controlplane keys rotate`");
@@ -131,8 +123,8 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
                 + "`controlplane keys kubeconfig FILE`, and retire the keys with that file");
         }
 
-        if (body.Flag("dryRun") == true) return Status();
-        if (body.Flag("force") != true && PendingNodes(keys).FirstOrDefault() is { } node)
+        if (body.DryRun == true) return Status();
+        if (body.Force != true && PendingNodes(keys).FirstOrDefault() is { } node)
         {
             throw ApiErrors.NotNow($"node {node} still uses the old keys; start or upgrade its agent, or use --force");
         }
@@ -140,26 +132,20 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
         return Replace(keys, keys.Retire());
     }
 
-    private JsonObject IssueCredentials(Caller caller)
+    private AdminCredentials IssueCredentials(Caller caller)
     {
         var issued = identity.Keys.Active.Authority.IssueRsaClient(caller.Name, Caller.Masters, time.GetUtcNow());
-        return new()
-        {
-            ["user"] = caller.Name,
-            ["authorities"] = identity.AuthorityPem,
-            ["certificate"] = issued.CertificatePem,
-            ["key"] = issued.KeyPem,
-        };
+        return new(caller.Name, identity.AuthorityPem, issued.CertificatePem, issued.KeyPem);
     }
 
-    private async Task<JsonObject> RevokeAsync(
-        JsonObject body, X509Certificate2? certificate, CancellationToken cancellationToken)
+    private async Task<RevocationResult> RevokeAsync(
+        KeysRequest body, X509Certificate2? certificate, CancellationToken cancellationToken)
     {
-        var entry = (body.TextOrNull("serial")?.Replace(":", ""), body.TextOrNull("user")) switch
+        var entry = (body.Serial?.Replace(":", ""), body.User) switch
         {
             ({ Length: > 0 and <= SerialDigitsMax } serial, null) when serial.All(char.IsAsciiHexDigit) =>
                 RevocationList.EntryForSerial(serial),
-            (not null, null) => throw ApiErrors.BadRequest($"serial: {Fields.Show(body["serial"])} is not hexadecimal"
+            (not null, null) => throw ApiErrors.BadRequest($"serial: {Fields.Show(body.Serial)} is not hexadecimal"
                 + $" with at most {SerialDigitsMax} digits, as `openssl x509 -serial` prints it"),
             (null, PkiDirectory.PeerName) => throw ApiErrors.BadRequest(
                 $"user: revoking {PkiDirectory.PeerName} would disconnect the servers; rotate the CA instead"),
@@ -179,11 +165,8 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
             if (pending.All(member => member.UnreachableSince is not null)
                 || time.GetElapsedTime(started) > ConfirmationTimeout)
             {
-                return new()
-                {
-                    ["pendingServers"] = ArrayOf(pending.Select(member => member.Name)),
-                    ["isOwn"] = certificate is not null && identity.Trust.RejectionOf(certificate)(),
-                };
+                return new([.. pending.Select(member => member.Name)],
+                    IsOwn: certificate is not null && identity.Trust.RejectionOf(certificate)());
             }
 
             await Task.Delay(KeySync.Interval / 4, time, cancellationToken);
@@ -191,21 +174,21 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
     }
 
     /// <summary>Returns the keyring if the caller expects it and all servers have it.</summary>
-    private Keyring RequireAgreement(JsonObject body)
+    private Keyring RequireAgreement(KeysRequest body)
     {
         var keys = identity.Keys;
-        if (body.Text("version") != keys.Version) throw Changed();
+        if (body.Version != keys.Version) throw Changed();
         foreach (var member in store.Members)
         {
             if (_reports.Find(member.Name).Text("version") == keys.Version) continue;
-            if (body.Flag("force") == true && member.UnreachableSince is not null) continue;
+            if (body.Force == true && member.UnreachableSince is not null) continue;
             throw ApiErrors.NotNow($"server {member.Name} has other keys; see `controlplane keys status`");
         }
 
         return keys;
     }
 
-    private JsonObject Replace(Keyring present, Keyring next, params EncryptionKey[] added) =>
+    private KeysStatus Replace(Keyring present, Keyring next, params EncryptionKey[] added) =>
         identity.TryReplace(present, next, added) ? Status() : throw Changed();
 
     private static ApiException Changed() =>

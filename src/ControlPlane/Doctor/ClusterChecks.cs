@@ -1,4 +1,5 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.ApiServer.Administration;
 using static ControlPlane.Doctor.DoctorCheck;
 
 namespace ControlPlane.Doctor;
@@ -27,7 +28,7 @@ internal static class ClusterChecks
 
     private static IEnumerable<Finding> OfMembers(ClusterSurvey cluster)
     {
-        var members = cluster.Members.Items("members").ToList();
+        var members = cluster.Membership.Members;
         if (!cluster.HasLeader)
         {
             yield return new(Quorum, true, "there is no leader, so nothing can be written",
@@ -37,15 +38,15 @@ internal static class ClusterChecks
 
         foreach (var member in members)
         {
-            var (name, state) = (member.Text("name"), member.Text("state"));
-            if (state != "reachable")
+            var (name, state) = (member.Name, member.State);
+            if (state != ListedMember.Reachable)
             {
                 yield return new(Quorum, true, $"server {name} is {state}", "start it and open "
-                    + $"{member.Text("peerAddress")} to the other servers; if it missed a CA rotation, copy "
+                    + $"{member.PeerAddress} to the other servers; if it missed a CA rotation, copy "
                     + $"pki/keyring.json and the encryption keys to it; or run: controlplane member remove {name}");
             }
 
-            if (member.Flag("diskFull") == true)
+            if (member.DiskFull == true)
             {
                 yield return new(Disks, true, $"server {name} cannot write its log: the disk is full",
                     "free space on it; the server then catches up by itself");
@@ -53,8 +54,8 @@ internal static class ClusterChecks
         }
 
         // With an external etcd there is no version floor, and the servers do not vote.
-        var voters = members.Count(member => member.Text("role") != "learner");
-        if (cluster.Members.At("versionFloor") is not null && (voters == 1 || voters % 2 == 0))
+        var voters = members.Count(member => !member.IsLearner);
+        if (cluster.Membership.VersionFloor is not null && (voters == 1 || voters % 2 == 0))
         {
             yield return new(Quorum, false, voters == 1 ? "a single server tolerates no failure"
                 : $"{voters} servers tolerate no more failures than {voters - 1}",
@@ -62,7 +63,7 @@ internal static class ClusterChecks
         }
 
         // The published addresses can include those of removed servers.
-        var reachable = members.Count(member => member.Text("state") == "reachable");
+        var reachable = members.Count(member => member.State == ListedMember.Reachable);
         if (cluster.Servers.Count(server => server.Metrics is not null) >= reachable) yield break;
         foreach (var server in cluster.Servers.Where(server => server.Metrics is null))
         {
@@ -73,18 +74,18 @@ internal static class ClusterChecks
 
     private static IEnumerable<Finding> OfImages(ClusterSurvey cluster)
     {
-        if (cluster.Members.Number("lostBlobs") is { } lost)
+        if (cluster.Membership.LostBlobs is { } lost)
         {
             yield return new(DoctorCheck.Images, true,
-                $"no reachable server has {lost} blobs of {cluster.Members.TextOrNull("lostImages") ?? "images"}",
+                $"no reachable server has {lost} blobs of {cluster.Membership.LostImages ?? "images"}",
                 "start all servers, or push or delete these images");
         }
 
-        foreach (var member in cluster.Members.Items("members").Where(member => member.Number("missingBlobs") > 0))
+        foreach (var member in cluster.Membership.Members.Where(member => member.MissingBlobs > 0))
         {
-            var problem = member.TextOrNull("blobProblem");
+            var problem = member.BlobProblem;
             yield return new(DoctorCheck.Images, problem is not null,
-                $"server {member.Text("name")} lacks {member.Number("missingBlobs")} image blobs",
+                $"server {member.Name} lacks {member.MissingBlobs} image blobs",
                 problem ?? "wait until it has copied them; if it does not, read its log");
         }
     }

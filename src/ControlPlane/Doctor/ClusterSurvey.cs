@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands.Membership;
@@ -16,10 +17,10 @@ internal sealed record Surveyed(string Name, Scrape? Metrics, string? Error = nu
 internal sealed record SurveyedNode(JsonObject Node, Surveyed? Agent, Scrape? Network);
 
 /// <summary>What <c>doctor</c> reads from a cluster. It needs one reachable server, but no quorum.</summary>
-/// <param name="Members">The response of <c>member list</c>.</param>
+/// <param name="Membership">The response of <c>member list</c>.</param>
 /// <param name="ClientExpires">When the kubeconfig's certificate expires, or null if it has none.</param>
 internal sealed record ClusterSurvey(
-    JsonNode? Members, IReadOnlyList<Surveyed> Servers, IReadOnlyList<SurveyedNode> Nodes,
+    MemberListing Membership, IReadOnlyList<Surveyed> Servers, IReadOnlyList<SurveyedNode> Nodes,
     DateTimeOffset? ClientExpires)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
@@ -29,7 +30,8 @@ internal sealed record ClusterSurvey(
     /// <exception cref="ApiException">No server responds, or the user lacks a permission.</exception>
     public static async Task<ClusterSurvey> ReadAsync(ApiConnection api, CancellationToken cancellationToken)
     {
-        var members = await GetAsync(MemberApi.Root + MemberApi.ListWithBlobs);
+        var members =
+            AdministrationBodies.ReadResponse<MemberListing>(await GetAsync(MemberApi.Root + MemberApi.ListWithBlobs));
         var endpoints = await GetAsync("/api/v1/namespaces/default/endpoints/kubernetes?resourceVersion=0");
         var published =
             from subset in endpoints.Items("subsets")

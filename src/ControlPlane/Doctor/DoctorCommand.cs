@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
@@ -56,7 +55,7 @@ internal static class DoctorCommand
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
                 ClusterSurvey.ReadAsync(cluster.Connection, cancellationToken));
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
-                + $" (servers: {survey.Members.Count("members")}, nodes: {survey.Nodes.Count})",
+                + $" (servers: {survey.Membership.Members.Count}, nodes: {survey.Nodes.Count})",
                 ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow())]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)

@@ -3,8 +3,8 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Streams;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -152,12 +152,13 @@ internal sealed class NodeCredentials
     /// <returns>Whether the cluster's keys have changed.</returns>
     private async Task<bool> PollAsync(ApiConnection connection, CancellationToken cancellationToken)
     {
-        JsonNode? keys;
+        var request = AdministrationBodies.ToDocument(new KeysRequest(TokenKey: _trust?.TokenKeyId));
+        JsonNode? response;
         try
         {
-            keys = JsonNode.Parse(await connection.FetchAsync(
+            response = JsonNode.Parse(await connection.FetchAsync(
                 HttpMethod.Post, IKeyAdministration.Root + IKeyAdministration.AgentAction,
-                Encoding.UTF8.GetBytes(new JsonObject { ["tokenKey"] = _trust?.TokenKeyId }.ToJsonString()),
+                Encoding.UTF8.GetBytes(request.ToJsonString()),
                 cancellationToken: cancellationToken));
         }
         catch (ApiException rejection) when (rejection.Status.Code != 401)
@@ -166,8 +167,9 @@ internal sealed class NodeCredentials
             return false;
         }
 
-        var trust = new ClusterTrust([], keys.Text("tokenKey"));
-        trust.Authorities.ImportFromPem(keys.Text("authorities"));
+        var keys = AdministrationBodies.ReadResponse<AgentKeys>(response);
+        var trust = new ClusterTrust([], keys.TokenKey);
+        trust.Authorities.ImportFromPem(keys.Authorities);
         var hasOtherAuthorities = !trust.Authorities.SequenceEqual(Config.CurrentAuthorities);
         if (!hasOtherAuthorities && trust.TokenKeyId == _trust?.TokenKeyId) return false;
         if (hasOtherAuthorities) Save(_path, _scope, Config with { Trust = () => trust }, _certificate.Current);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Doctor;
 using ControlPlane.Harness;
 
@@ -58,7 +59,7 @@ public sealed class DoctorTests
     private static IEnumerable<Finding> Check(string sample)
     {
         var changed = new Scrape($"{sample}\n{Healthy}", Now.AddSeconds(-10), Now);
-        var members = JsonNode.Parse("""{"members":[{"name":"s","state":"reachable"}]}""");
+        var members = new MemberListing([new("s", "1", "leader", "", ListedMember.Reachable)]);
         return ClusterChecks.Run(new(members, [new("server s", changed)], [Node(1), Node(2)], null), Now);
 
         SurveyedNode Node(int number) => new(JsonNode.Parse($$$"""

@@ -1,8 +1,9 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Access;
@@ -20,8 +21,12 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
 
     public IReadOnlyList<Uri> Servers => cluster.Connection.Config.Servers;
 
-    public async Task<JsonObject> SendAsync(string action, JsonObject body)
+    public async Task<T> CallAsync<T>(string action, KeysRequest request) =>
+        AdministrationBodies.ReadResponse<T>(await SendAsync(action, request));
+
+    public async Task<JsonObject> SendAsync(string action, KeysRequest request)
     {
+        var body = AdministrationBodies.ToDocument(request);
         try
         {
             return await MemberApi.SendAsync(
@@ -36,26 +41,26 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
     public async Task RotateAsync(string[] kinds, bool force, TimeSpan timeout)
     {
         var request = StepAfter(await WaitForServersAsync(force, timeout), force);
-        request.SetTexts("kinds", kinds);
-        var prepared = await SendAsync("prepare", request);
+        var prepared = await CallAsync<KeysStatus>("prepare", request with { Kinds = kinds });
         await WaitForServersAsync(force, timeout);
         await SendAsync("activate", StepAfter(prepared, force));
         var status = await WaitForServersAsync(force, timeout);
         if (kinds.Contains("encryption"))
         {
-            await WaitAsync("servers to re-encrypt their data", now => Lagging(now, "encrypted", force), timeout,
+            await WaitAsync("servers to re-encrypt their data",
+                now => Lagging(now, one => one.Encrypted, force), timeout,
                 "They continue in the background; see their logs and `controlplane keys status`");
-            terminal.Out.WriteLine($"Secrets are encrypted with key {status.Text("encryptionKey")}");
+            terminal.Out.WriteLine($"Secrets are encrypted with key {status.EncryptionKey}");
         }
 
-        foreach (var server in Lagging(status, "current", skipsUnreachable: false))
+        foreach (var server in Lagging(status, one => one.Current, skipsUnreachable: false))
         {
             terminal.Error.WriteLine($"warning: server {server} is unreachable, and does not have the new keys");
         }
 
         terminal.Out.WriteLine("The new keys are in use. Next:");
         if (kinds.Contains("ca")) terminal.Out.WriteLine("  controlplane keys kubeconfig FILE   # each administrator");
-        if (status.Text("phase") == "activated")
+        if (status.Phase == KeysStatus.Activated)
         {
             terminal.Out.WriteLine("  controlplane user add NAME …        # each user");
             terminal.Out.WriteLine("  controlplane keys retire            # rejects the old credentials");
@@ -68,46 +73,48 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
     {
         if (grace > GraceMax) throw new UsageException("--grace is at most 24h; run the command later instead");
         var request = StepAfter(await WaitForServersAsync(force, timeout), force);
-        request["dryRun"] = true;
-        await SendAsync("retire", request);
-        await WaitAsync("nodes to switch to the new keys", status => force ? [] : status.Texts("pendingNodes"), timeout,
+        await SendAsync("retire", request with { DryRun = true });
+        await WaitAsync("nodes to switch to the new keys", status => force ? [] : status.PendingNodes, timeout,
             "Start or upgrade their agents, delete the nodes, or use --force");
         terminal.Error.WriteLine($"waiting {grace.TotalSeconds:0} s for pods to read their new tokens (--grace)");
         await Task.Delay(grace, cancellationToken);
-        request.Remove("dryRun");
         await SendAsync("retire", request);
         await WaitForServersAsync(force, timeout);
         terminal.Out.WriteLine("The old keys are retired, and their certificates and tokens are rejected.");
     }
 
-    private static JsonObject StepAfter(JsonObject status, bool force) =>
-        new() { ["version"] = status.Text("version"), ["force"] = force };
+    private static KeysRequest StepAfter(KeysStatus status, bool force) => new(status.Version, force);
 
-    private static List<string> Lagging(JsonObject status, string condition, bool skipsUnreachable) =>
+    private static List<string> Lagging(KeysStatus status, Func<ServerKeys, bool> isDone, bool skipsUnreachable) =>
     [
-        .. status.Items("servers")
-            .Where(server => server.Flag(condition) != true && (!skipsUnreachable || server.Flag("reachable") == true))
-            .Select(server => server.Text("name")),
+        .. status.Servers.Where(server => !isDone(server) && (!skipsUnreachable || server.Reachable))
+            .Select(server => server.Name),
     ];
 
-    private Task<JsonObject> WaitForServersAsync(bool force, TimeSpan timeout) => WaitAsync(
-        "servers to confirm the keys", status => Lagging(status, "current", force), timeout,
+    private Task<KeysStatus> WaitForServersAsync(bool force, TimeSpan timeout) => WaitAsync(
+        "servers to confirm the keys", status => Lagging(status, one => one.Current, force), timeout,
         "Start or upgrade them, or check their logs; --force skips unreachable servers");
 
-    private async Task<JsonObject> WaitAsync(
-        string what, Func<JsonObject, List<string>> pendingIn, TimeSpan timeout, string remedy)
+    private async Task<KeysStatus> WaitAsync(
+        string what, Func<KeysStatus, IReadOnlyList<string>> pendingIn, TimeSpan timeout, string remedy)
     {
-        var started = TimeProvider.System.GetTimestamp();
-        for (var shown = ""; ; await Task.Delay(PollInterval, cancellationToken))
+        var (started, shown) = (TimeProvider.System.GetTimestamp(), "");
+        var last = await Poll.UntilAsync(() => CallAsync<KeysStatus>("status", new()), IsDone,
+            PollInterval, timeout, TimeProvider.System, cancellationToken);
+        return pendingIn(last) is { Count: > 0 } left
+            ? throw new CommandException($"timed out {Describe(left)}. {remedy}") : last;
+
+        bool IsDone(KeysStatus status)
         {
-            var status = await SendAsync("status", []);
             var pending = pendingIn(status);
-            if (pending.Count == 0) return status;
-            var text = $"waiting for {what}: {string.Join(", ", pending.Take(NamesShownMax))}"
-                + (pending.Count > NamesShownMax ? $" and {pending.Count - NamesShownMax} more" : "");
-            var elapsed = TimeProvider.System.GetElapsedTime(started);
-            if (elapsed > timeout) throw new CommandException($"timed out {text}. {remedy}");
-            if (elapsed > QuietTime && text != shown) terminal.Error.WriteLine(shown = text);
+            if (pending.Count == 0) return true;
+            var isOverdue = TimeProvider.System.GetElapsedTime(started) > QuietTime;
+            if (isOverdue && Describe(pending) != shown) terminal.Error.WriteLine(shown = Describe(pending));
+            return false;
         }
+
+        string Describe(IReadOnlyList<string> pending) =>
+            $"waiting for {what}: {string.Join(", ", pending.Take(NamesShownMax))}"
+            + (pending.Count > NamesShownMax ? $" and {pending.Count - NamesShownMax} more" : "");
     }
 }

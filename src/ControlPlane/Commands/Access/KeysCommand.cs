@@ -1,8 +1,7 @@
 using System.CommandLine;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
@@ -27,8 +26,8 @@ internal static class KeysCommand
             "controlplane keys status") { output };
         return WithAction(command, terminal, async (parsed, keys) =>
         {
-            var status = await keys.SendAsync("status", []);
-            if (parsed.GetValue(output) is null) Print(status, terminal);
+            var status = await keys.SendAsync("status", new());
+            if (parsed.GetValue(output) is null) Print(AdministrationBodies.ReadResponse<KeysStatus>(status), terminal);
             else terminal.Out.WriteLine(status);
         });
     }
@@ -62,9 +61,9 @@ internal static class KeysCommand
         {
             var path = parsed.GetValue(file)!;
             if (path.Length == 0 || Path.Exists(path)) throw new UsageException($"\"{path}\" is not a new file");
-            var issued = await keys.SendAsync("credentials", []);
-            AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml("controlplane", issued.Text("user"), keys.Servers,
-                issued.Text("authorities"), issued.Text("certificate"), issued.Text("key")));
+            var issued = await keys.CallAsync<AdminCredentials>("credentials", new());
+            AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml("controlplane", issued.User, keys.Servers,
+                issued.Authorities, issued.Certificate, issued.Key));
             terminal.Out.WriteLine($"export KUBECONFIG={Path.GetFullPath(path)}");
         });
     }
@@ -107,16 +106,16 @@ internal static class KeysCommand
 
             var number = parsed.GetValue(file) is { } path ? SerialIn(path) : parsed.GetValue(serial);
             var name = parsed.GetValue(node) is { } scope ? new NodeScope(scope).UserName : parsed.GetValue(user);
-            var result = await keys.SendAsync("revoke", new() { ["serial"] = number, ["user"] = name });
+            var result = await keys.CallAsync<RevocationResult>("revoke", new(Serial: number, User: name));
             terminal.Out.WriteLine(
                 name is null ? $"revoked certificate {number}" : $"revoked all existing certificates of {name}");
-            foreach (var server in result.Texts("pendingServers"))
+            foreach (var server in result.PendingServers)
             {
                 terminal.Error.WriteLine($"warning: server {server} has not confirmed this. It enforces the "
                     + "revocation once it is connected and upgraded");
             }
 
-            if (result.Flag("isOwn") == true)
+            if (result.IsOwn)
             {
                 terminal.Out.WriteLine("That includes yours. Each server has a valid kubeconfig in its data "
                     + "directory, and the same certificate in pki/admin.crt and pki/admin.key.");
@@ -155,32 +154,33 @@ internal static class KeysCommand
         return command;
     }
 
-    private static void Print(JsonObject status, Terminal terminal)
+    private static void Print(KeysStatus status, Terminal terminal)
     {
         List<string[]> rows =
         [
-            ["CA", $"{status.Text("ca")}, expires {status.Text("caExpires")}"],
-            ["token key", status.Text("tokenKey")],
-            ["encryption key", status.TextOrNull("encryptionKey") ?? "none: Secrets are not encrypted"],
-            ["rotation", status.Text("phase") switch
+            ["CA", $"{status.Ca}, expires {status.CaExpires}"],
+            ["token key", status.TokenKey],
+            ["encryption key", status.EncryptionKey ?? "none: Secrets are not encrypted"],
+            ["rotation", status.Phase switch
             {
-                "prepared" => "new keys are not in use yet; repeat `controlplane keys rotate` if it was interrupted",
-                "activated" => "old credentials are still accepted; finish with `controlplane keys retire`",
+                KeysStatus.Prepared =>
+                    "new keys are not in use yet; repeat `controlplane keys rotate` if it was interrupted",
+                KeysStatus.Activated => "old credentials are still accepted; finish with `controlplane keys retire`",
                 _ => "none in progress",
             }],
-            .. status.Texts("pendingNodes").Select(node => new[] { "node with old keys", node }),
-            .. status.Texts("revoked").Select(entry => entry.Split('/', 3))
+            .. status.PendingNodes.Select(node => new[] { "node with old keys", node }),
+            .. status.Revoked.Select(entry => entry.Split('/', 3))
                 .Select(parts => new[] { $"revoked {parts[0]}", parts[^1] }),
         ];
         new TablePrinter(terminal.Out).Print(rows);
         terminal.Out.WriteLine();
         new TablePrinter(terminal.Out).Print([
             ["SERVER", "STATE", "KEYS", "SECRETS"],
-            .. status.Items("servers").Select(server => new[]
+            .. status.Servers.Select(server => new[]
             {
-                server.Text("name"), server.Flag("reachable") == true ? "reachable" : "unreachable",
-                server.Flag("current") == true ? "current" : "different",
-                server.Flag("encrypted") == true ? "encrypted" : status["encryptionKey"] is null ? "plain" : "pending",
+                server.Name, server.Reachable ? "reachable" : "unreachable",
+                server.Current ? "current" : "different",
+                server.Encrypted ? "encrypted" : status.EncryptionKey is null ? "plain" : "pending",
             })]);
     }
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Server.Messages;
 
@@ -27,27 +28,21 @@ internal static class MemberApi
             "unexpected response from the server; check that the client and server versions match");
     }
 
+    /// <summary>Requests a membership change, and returns the member that it concerns.</summary>
+    public static async Task<ListedMember> ChangeAsync(Cluster cluster,
+        Terminal terminal, HttpMethod method, string path, MemberRequest? body, CancellationToken cancellationToken) =>
+        AdministrationBodies.ReadResponse<ListedMember>(await SendAsync(cluster, terminal, method, path,
+            body is null ? null : AdministrationBodies.ToDocument(body), cancellationToken));
+
     public static string QueryOf(bool isForced) => isForced ? "?force=true" : "";
 
     /// <summary>Promotes a learner, retrying until it has caught up or the timeout expires.</summary>
-    public static async Task<JsonObject> PromoteAsync(
+    public static Task<ListedMember> PromoteAsync(
         Cluster cluster, Terminal terminal, string member, TimeSpan timeout, bool isForced,
         CancellationToken cancellationToken)
     {
-        var started = TimeProvider.System.GetTimestamp();
-        while (true)
-        {
-            try
-            {
-                return await SendAsync(cluster,
-                    terminal, HttpMethod.Post, $"members/{Uri.EscapeDataString(member)}/promote{QueryOf(isForced)}",
-                    null, cancellationToken);
-            }
-            catch (ApiException rejection)
-                when (rejection.Status.Code == 409 && TimeProvider.System.GetElapsedTime(started) < timeout)
-            {
-                await Task.Delay(PromoteRetryInterval, cancellationToken);
-            }
-        }
+        var path = $"members/{Uri.EscapeDataString(member)}/promote{QueryOf(isForced)}";
+        return Retries.WhileAsync(() => ChangeAsync(cluster, terminal, HttpMethod.Post, path, null, cancellationToken),
+            error => error is ApiException { Status.Code: 409 }, PromoteRetryInterval, timeout, cancellationToken);
     }
 }

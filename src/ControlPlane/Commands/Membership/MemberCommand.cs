@@ -1,6 +1,5 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 
 namespace ControlPlane.Commands.Membership;
@@ -32,7 +31,7 @@ internal static class MemberCommand
             var document = await MemberApi.SendAsync(
                 cluster, terminal, HttpMethod.Get, MemberApi.ListWithBlobs, null, cancellationToken);
             if (parsed.GetValue(output) == "json") terminal.Out.WriteLine(document.ToJsonString());
-            else Print(document, terminal);
+            else Print(AdministrationBodies.ReadResponse<MemberListing>(document), terminal);
             return ExitCode.Success;
         });
         return list;
@@ -58,19 +57,18 @@ internal static class MemberCommand
         add.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var body = new JsonObject { ["name"] = parsed.GetValue(name), ["peerAddress"] = parsed.GetValue(address) };
+            var body = new MemberRequest(parsed.GetValue(name), parsed.GetValue(address));
             var added =
-                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "members", body, cancellationToken);
-            var all = (await MemberApi.SendAsync(
-                cluster, terminal, HttpMethod.Get, "members", null, cancellationToken))["members"] as JsonArray ?? [];
-            var others = all.OfType<JsonObject>()
-                .Where(member => $"{member["id"]}" != $"{added["id"]}" && $"{member["role"]}" != "learner")
-                .Select(member => $"{member["name"]}={member["peerAddress"]}");
-            terminal.Out.WriteLine($"member {added["name"]} added as a learner, id {added["id"]}");
+                await MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Post, "members", body, cancellationToken);
+            var all = AdministrationBodies.ReadResponse<MemberListing>(
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken));
+            var others = all.Members.Where(member => member.Id != added.Id && !member.IsLearner)
+                .Select(member => $"{member.Name}={member.PeerAddress}");
+            terminal.Out.WriteLine($"member {added.Name} added as a learner, id {added.Id}");
             terminal.Out.WriteLine("Copy pki/ from a running server into an empty directory, and start it with:");
-            terminal.Out.WriteLine($"  controlplane server --name {added["name"]} --data DIR --listen HOST:PORT "
-                + $"--peer-listen {added["peerAddress"]} --join {string.Join(',', others)}");
-            terminal.Out.WriteLine($"and when it has caught up: controlplane member promote {added["name"]}");
+            terminal.Out.WriteLine($"  controlplane server --name {added.Name} --data DIR --listen HOST:PORT "
+                + $"--peer-listen {added.PeerAddress} --join {string.Join(',', others)}");
+            terminal.Out.WriteLine($"and when it has caught up: controlplane member promote {added.Name}");
             return ExitCode.Success;
         });
         return add;
@@ -89,7 +87,7 @@ internal static class MemberCommand
             {
                 var promoted = await MemberApi.PromoteAsync(cluster, terminal, nameOrId,
                     wait.Get(parsed), parsed.GetValue(force), cancellationToken);
-                return $"member {promoted["name"]} promoted to voter";
+                return $"member {promoted.Name} promoted to voter";
             });
     }
 
@@ -103,8 +101,8 @@ internal static class MemberCommand
             {
                 var path = $"members/{Uri.EscapeDataString(nameOrId)}{MemberApi.QueryOf(parsed.GetValue(force))}";
                 var removed =
-                    await MemberApi.SendAsync(cluster, terminal, HttpMethod.Delete, path, null, cancellationToken);
-                return $"member {removed["name"]} removed, id {removed["id"]}";
+                    await MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Delete, path, null, cancellationToken);
+                return $"member {removed.Name} removed, id {removed.Id}";
             });
     }
 
@@ -120,11 +118,11 @@ internal static class MemberCommand
             "controlplane member update s2 --peer-address 10.0.0.9:7000",
             [address], async (cluster, parsed, nameOrId, cancellationToken) =>
             {
-                var body = new JsonObject { ["peerAddress"] = parsed.GetValue(address) };
-                var updated = await MemberApi.SendAsync(
+                var body = new MemberRequest(PeerAddress: parsed.GetValue(address));
+                var updated = await MemberApi.ChangeAsync(
                     cluster, terminal, HttpMethod.Put, $"members/{Uri.EscapeDataString(nameOrId)}",
                     body, cancellationToken);
-                return $"member {updated["name"]} now has peer address {updated["peerAddress"]}";
+                return $"member {updated.Name} now has peer address {updated.PeerAddress}";
             });
     }
 
@@ -148,19 +146,18 @@ internal static class MemberCommand
         return command;
     }
 
-    private static void Print(JsonObject document, Terminal terminal)
+    private static void Print(MemberListing listing, Terminal terminal)
     {
         var rows = new List<IReadOnlyList<string>> { (string[])["NAME", "ID", "ROLE", "STATE", "PEER ADDRESS"] };
-        foreach (var member in (document["members"] as JsonArray ?? []).OfType<JsonObject>())
+        foreach (var member in listing.Members)
         {
-            var since = member["unreachableSince"] is { } moment ? $" since {moment}" : "";
-            var blobs = member.Number("missingBlobs") is > 0 and var count ? $", lacks {count} image blobs" : "";
-            var state = $"{member["state"]}{since}{(member["diskFull"] is null ? "" : ", disk full")}{blobs}";
-            rows.Add((string[])[$"{member["name"]}",
-                $"{member["id"]}", $"{member["role"]}", state, $"{member["peerAddress"]}"]);
+            var since = member.UnreachableSince is { } moment ? $" since {moment}" : "";
+            var blobs = member.MissingBlobs is > 0 and var count ? $", lacks {count} image blobs" : "";
+            var state = $"{member.State}{since}{(member.DiskFull == true ? ", disk full" : "")}{blobs}";
+            rows.Add([member.Name, member.Id, member.Role, state, member.PeerAddress]);
         }
 
         new TablePrinter(terminal.Out).Print(rows);
-        if (document["versionFloor"] is { } floor) terminal.Out.WriteLine($"version floor {floor}");
+        if (listing.VersionFloor is { } floor) terminal.Out.WriteLine($"version floor {floor}");
     }
 }

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 
 namespace ControlPlane.Commands.Membership;
@@ -26,11 +26,10 @@ internal static class MoveLeaderCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var body = new JsonObject();
-            if (parsed.GetValue(target) is { } wanted) body["target"] = wanted;
+            var body = new MemberRequest(Target: parsed.GetValue(target));
             var leader =
-                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "move-leader", body, cancellationToken);
-            terminal.Out.WriteLine($"{leader["name"]} is now the leader");
+                await MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Post, "move-leader", body, cancellationToken);
+            terminal.Out.WriteLine($"{leader.Name} is now the leader");
             return ExitCode.Success;
         });
         return command;

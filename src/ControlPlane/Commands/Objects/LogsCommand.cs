@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands.Follow;
@@ -64,7 +65,7 @@ internal static class LogsCommand
             var (pod, failed) = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
             query = query with { Container = query.Container ?? failed };
             await using var log = await ProgressIndicator.ShowAsync(
-                terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, terminal, cancellationToken));
+                terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, cancellationToken));
             // Flush output as it arrives, including partial lines. A log need not be line-oriented text.
             using var reader = new StreamReader(log);
             var buffer = new char[8192];
@@ -137,22 +138,13 @@ internal static class LogsCommand
             Pod.Resource, new(cluster.Namespace, selector), cancellationToken)).Items;
     }
 
-    private static async Task<Stream> OpenAsync(
-        Cluster cluster, string pod, LogQuery query, Terminal terminal, CancellationToken cancellationToken)
-    {
-        var started = TimeProvider.System.GetTimestamp();
-        while (true)
-        {
-            try
-            {
-                return await cluster.Logs.OpenAsync(cluster.Namespace, pod, query, cancellationToken);
-            }
-            catch (ApiException early) when (query.Follow && early.Status is { Code: 400 }
-                && early.Status.Message.Contains("waiting to start", StringComparison.Ordinal)
-                && TimeProvider.System.GetElapsedTime(started) < StartTimeout)
-            {
-                await Task.Delay(TimeSpan.FromMilliseconds(500), cancellationToken);
-            }
-        }
-    }
+    private static Task<Stream> OpenAsync(
+        Cluster cluster, string pod, LogQuery query, CancellationToken cancellationToken) => Retries.WhileAsync(
+        () => cluster.Logs.OpenAsync(cluster.Namespace, pod, query, cancellationToken),
+        error => query.Follow && IsWaiting(error), TimeSpan.FromMilliseconds(500), StartTimeout, cancellationToken);
+
+    // Kubernetes, and our servers up to 0.2.0, send no cause.
+    private static bool IsWaiting(Exception error) => error is ApiException { Status.Code: 400 } early
+        && (early.HasCause(StatusCauses.ContainerWaiting)
+            || early.Message.Contains("waiting to start", StringComparison.Ordinal));
 }

@@ -91,14 +91,16 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
         await RejectedAsync("?container=a", "pod p does not have a host assigned");
         await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods/p/binding",
             """{"metadata":{"name":"p"},"target":{"kind":"Node","name":"n1"}}""");
-        await RejectedAsync("?container=a", "container \"a\" in pod \"p\" is waiting to start: ContainerCreating");
+        await RejectedAsync("?container=a", "container \"a\" in pod \"p\" is waiting to start: ContainerCreating",
+            cause: "ContainerWaiting");
         await RejectedAsync("?container=a&previous=true", "previous terminated container \"a\" in pod \"p\" not found");
 
-        async Task RejectedAsync(string query, string message)
+        async Task RejectedAsync(string query, string message, string? cause = null)
         {
             var (code, response) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log{query}");
             Assert.Equal(400, code);
             Assert.Equal(message, response!["message"]!.ToString());
+            Assert.Equal(cause, response["details"]?["causes"]?[0]?["reason"]?.ToString());
         }
     }
 
