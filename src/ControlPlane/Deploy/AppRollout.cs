@@ -169,20 +169,16 @@ internal sealed class AppRollout(
         ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop, bool isDryRun = false)
     {
         var query = new WriteQuery("controlplane-deploy", isDryRun);
-        while (true)
+        return await Retries.WhileAsync(WriteOnceAsync, error => error is ApiException { IsConflict: true },
+            ProcessFollower.PollInterval, Timeout.InfiniteTimeSpan, stop);
+
+        async Task<ResourceObject> WriteOnceAsync()
         {
             var existing = await FindOwnAsync(key, stop);
             var json = Manifests.Bytes(change(existing?.ToDocument()));
-            try
-            {
-                return await (existing is null
-                    ? cluster.Client.CreateAsync(key.Resource, key.Namespace, json, query, stop)
-                    : cluster.Client.UpdateAsync(key, null, json, query, stop));
-            }
-            catch (ApiException race) when (race.IsConflict)
-            {
-                await Task.Delay(ProcessFollower.PollInterval, stop);
-            }
+            return await (existing is null
+                ? cluster.Client.CreateAsync(key.Resource, key.Namespace, json, query, stop)
+                : cluster.Client.UpdateAsync(key, null, json, query, stop));
         }
     }
 

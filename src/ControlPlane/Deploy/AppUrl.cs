@@ -8,6 +8,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
@@ -41,16 +42,19 @@ internal static class AppUrl
 
         async Task<(JsonObject, string?)> WaitAsync()
         {
-            for (var started = TimeProvider.System.GetTimestamp(); ;)
-            {
-                // Pause first, because the status may still be that of the previous host.
-                await Task.Delay(ProcessFollower.PollInterval, stop);
-                var current = (await cluster.Client.GetAsync(key, stop)).ToDocument();
-                if (UrlOf(current) is not null) return (current, null);
-                var latest = await StatusOfAsync(cluster, current, stop);
-                var timeout = latest?.StartsWith("waiting") == true ? ProxyTimeout : ProblemTimeout;
-                if (TimeProvider.System.GetElapsedTime(started) > timeout) return (current, latest);
-            }
+            // Pause first, because the status may still be that of the previous host.
+            await Task.Delay(ProcessFollower.PollInterval, stop);
+            var started = TimeProvider.System.GetTimestamp();
+            bool HasFailed(string? latest) =>
+                latest?.StartsWith("waiting") != true && TimeProvider.System.GetElapsedTime(started) > ProblemTimeout;
+            return await Poll.UntilAsync(ReadAsync, now => UrlOf(now.Ingress) is not null || HasFailed(now.Status),
+                ProcessFollower.PollInterval, ProxyTimeout, TimeProvider.System, stop);
+        }
+
+        async Task<(JsonObject Ingress, string? Status)> ReadAsync()
+        {
+            var current = (await cluster.Client.GetAsync(key, stop)).ToDocument();
+            return (current, UrlOf(current) is null ? await StatusOfAsync(cluster, current, stop) : null);
         }
     }
 

@@ -10,6 +10,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
@@ -32,7 +33,10 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
         var (isJob, shown) = (process == Procfile.Release, "");
         var query = new ListQuery(
             app.Namespace, $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}");
-        while (true)
+        await Poll.UntilAsync(IsDoneAsync, PollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+
+        // Reports a timeout like any other failure, with the pod's state and log.
+        async Task<bool> IsDoneAsync()
         {
             var current = await cluster.Client.GetAsync(workload.Key, stop);
             var pods = (await cluster.Client.ListAsync(Pod.Resource, query, stop)).Items.Select(pod => pod.As<Pod>())
@@ -44,7 +48,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
             {
                 terminal.Out.WriteLine(isJob ? $"{process}: succeeded{await ReadLogAsync(worst, process, stop)}"
                     : $"{process}: {current.As<Deployment>().Replicas} ready");
-                return;
+                return true;
             }
 
             var elapsed = TimeProvider.System.GetElapsedTime(started);
@@ -64,7 +68,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
                 terminal.Error.WriteLine($"{process}: waiting, {PrintableText.Of(shown = waiting)}");
             }
 
-            await Task.Delay(PollInterval, stop);
+            return false;
         }
 
         bool IsCurrent(Pod pod) =>

@@ -140,21 +140,16 @@ internal static class AgentCommand
     }
 
     // A cluster's hosts often boot together, so an agent may start before the servers.
-    private static async Task<T> RetryUntilReachableAsync<T>(
+    private static Task<T> RetryUntilReachableAsync<T>(
         Func<Task<T>> request, ConsoleLog log, CancellationToken stop)
     {
-        for (var isFirst = true; ; isFirst = false)
+        var failureCount = 0;
+        return Retries.WhileAsync(request, error =>
         {
-            try
-            {
-                return await request();
-            }
-            catch (ServerUnreachableException unreachable)
-            {
-                if (isFirst) log.LogInformation("{Reason}; waiting for a server", unreachable.Message);
-                await Task.Delay(JoinRetryInterval, stop);
-            }
-        }
+            if (error is not ServerUnreachableException) return false;
+            if (++failureCount == 1) log.LogInformation("{Reason}; waiting for a server", error.Message);
+            return true;
+        }, JoinRetryInterval, Timeout.InfiniteTimeSpan, stop);
     }
 
     private static async Task<string> ReadTokenAsync(string path, CancellationToken stop)
