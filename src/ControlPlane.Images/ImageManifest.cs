@@ -10,22 +10,38 @@ namespace ControlPlane.Images;
 /// </summary>
 internal sealed record ImageManifest
 {
+    public const string OciIndex = "application/vnd.oci.image.index.v1+json";
+    public const string OciManifest = "application/vnd.oci.image.manifest.v1+json";
+    public const string DockerList = "application/vnd.docker.distribution.manifest.list.v2+json";
+    public const string DockerManifest = "application/vnd.docker.distribution.manifest.v2+json";
+
     /// <summary>The accepted media types, in order of preference.</summary>
-    public const string MediaTypes =
-        "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
-            + "application/vnd.docker.distribution.manifest.list.v2+json, "
-            + "application/vnd.docker.distribution.manifest.v2+json";
+    public const string MediaTypes = $"{OciIndex}, {OciManifest}, {DockerList}, {DockerManifest}";
 
     // Bounds the walk through nested indexes.
     private const int ManifestsReadMax = 32;
+
+    private readonly ImmutableArray<ContentDescriptor> _manifests;
 
     /// <summary>The host's architecture, as named in images.</summary>
     public static string Architecture => ImagePlatform.OfHost.Architecture!;
 
     public int SchemaVersion { get; init; }
 
+    /// <summary>Optional in OCI's JSON, where the other fields imply it.</summary>
+    public string MediaType
+    {
+        get => field is { Length: > 0 } ? field
+            : IsIndex || (Config is null && !_manifests.IsDefault) ? OciIndex : OciManifest;
+        init;
+    } = "";
+
     /// <summary>Set only in an index.</summary>
-    public ImmutableArray<ContentDescriptor> Manifests { get; init => field = value.IsDefault ? [] : value; } = [];
+    public ImmutableArray<ContentDescriptor> Manifests
+    {
+        get => _manifests.IsDefault ? [] : _manifests;
+        init => _manifests = value;
+    }
 
     /// <summary>Set only in an image manifest.</summary>
     public ContentDescriptor? Config { get; init; }
@@ -36,9 +52,10 @@ internal sealed record ImageManifest
     [JsonIgnore]
     public bool IsIndex => !Manifests.IsEmpty;
 
+    /// <param name="rejectsDuplicates">Whether a repeated key is an error. Otherwise the last one wins.</param>
     /// <exception cref="InvalidDataException">The JSON is not a manifest.</exception>
-    public static ImageManifest Parse(ReadOnlySpan<byte> json) =>
-        ImageJson.Read(json, ImageJson.Default.ImageManifest, "manifest");
+    public static ImageManifest Parse(ReadOnlySpan<byte> json, bool rejectsDuplicates = false) =>
+        ImageJson.Read(json, (rejectsDuplicates ? ImageJson.Strict : ImageJson.Default).ImageManifest, "manifest");
 
     /// <summary>
     /// Returns the entries of this index that a host can run, best first. Entries without a platform come last.
@@ -120,6 +137,9 @@ internal sealed record ContentDescriptor(string? Digest, long Size = 0, string? 
 [JsonSerializable(typeof(ImmutableArray<SavedImage>))]
 internal sealed partial class ImageJson : JsonSerializerContext
 {
+    /// <summary>Like <c>Default</c>, but rejects repeated keys.</summary>
+    public static ImageJson Strict => field ??= new(new(Default.Options) { AllowDuplicateProperties = false });
+
     /// <exception cref="InvalidDataException">The JSON is empty or malformed.</exception>
     public static T Read<T>(
         ReadOnlySpan<byte> json, System.Text.Json.Serialization.Metadata.JsonTypeInfo<T> type, string what)

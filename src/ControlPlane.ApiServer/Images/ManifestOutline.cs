@@ -1,40 +1,31 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.Images;
 
 namespace ControlPlane.ApiServer.Images;
 
 /// <summary>What the registry needs of a manifest or index: its media type and the content that it refers to.</summary>
-internal sealed record ManifestOutline(string MediaType, bool IsIndex, List<(string Digest, long? Size)> Children)
+internal sealed record ManifestOutline(string MediaType, bool IsIndex, List<(string Digest, long Size)> Children)
 {
     public const int SizeMaxBytes = 1 << 20;
-
-    private const string OciManifest = "application/vnd.oci.image.manifest.v1+json";
-    private const string OciIndex = "application/vnd.oci.image.index.v1+json";
-    private const string DockerManifest = "application/vnd.docker.distribution.manifest.v2+json";
-    private const string DockerList = "application/vnd.docker.distribution.manifest.list.v2+json";
 
     /// <exception cref="DistributionException">The JSON is not a manifest.</exception>
     public static ManifestOutline Parse(byte[] json)
     {
         try
         {
-            var root = JsonNode.Parse(json, documentOptions: new() { AllowDuplicateProperties = false });
-            var type = root.TextOrNull("mediaType") ?? (root.At("manifests") is null ? OciManifest : OciIndex);
-            var isIndex = type is OciIndex or DockerList;
-            if (root.Number("schemaVersion") != 2 || !(isIndex || type is OciManifest or DockerManifest))
+            // Clients must not be able to disagree on what a stored manifest refers to.
+            var manifest = ImageManifest.Parse(json, rejectsDuplicates: true);
+            var isIndex = manifest.MediaType is ImageManifest.OciIndex or ImageManifest.DockerList;
+            if (manifest.SchemaVersion != 2
+                || !(isIndex || manifest.MediaType is ImageManifest.OciManifest or ImageManifest.DockerManifest))
             {
                 throw Invalid("it must have schemaVersion 2 and the mediaType of an OCI or Docker manifest or index");
             }
 
-            // A layer with URLs is hosted elsewhere.
-            var children = isIndex ? root.Items("manifests") : root.Items("layers")
-                .Where(layer => layer.Count("urls") == 0 || layer.Text("mediaType") is var kind
-                    && !kind.Contains("foreign") && !kind.Contains("nondistributable"))
-                .Append(root.Object("config") ?? throw Invalid("config is required"));
-            return new(type, isIndex, [.. children.Select(child => (child.Text("digest"), child.Number("size")))]);
+            var children = isIndex ? manifest.Manifests : manifest.Layers.RemoveAll(IsHostedElsewhere)
+                .Add(manifest.Config ?? throw Invalid("config is required"));
+            return new(manifest.MediaType, isIndex, [.. children.Select(child => (child.Digest ?? "", child.Size))]);
         }
-        catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
+        catch (Exception malformed) when (malformed is InvalidDataException or InvalidOperationException)
         {
             throw Invalid(malformed.Message);
         }
@@ -42,4 +33,7 @@ internal sealed record ManifestOutline(string MediaType, bool IsIndex, List<(str
 
     public static DistributionException Invalid(string reason) =>
         new(400, "MANIFEST_INVALID", $"invalid manifest: {reason}");
+
+    private static bool IsHostedElsewhere(ContentDescriptor layer) => layer is { Urls: [_, ..], MediaType: { } type }
+        && (type.Contains("foreign") || type.Contains("nondistributable"));
 }
