@@ -40,7 +40,7 @@ internal sealed class ImageArchive
             // A layer shared by two images is stored once and linked from the second.
             else if (entry.Kind == LayerEntryKind.SymbolicLink)
             {
-                links[name] = NormalizePath(Path.Combine(Path.GetDirectoryName(name) ?? "", entry.Target));
+                links[name] = NormalizePath(entry.Target is ['/', ..] ? entry.Target : $"{name}/../{entry.Target}");
             }
             else if (entry.Kind == LayerEntryKind.HardLink) links[name] = NormalizePath(entry.Target);
         }
@@ -55,9 +55,9 @@ internal sealed class ImageArchive
     public string Source => _path;
 
     /// <exception cref="InvalidDataException">The archive contains no images or is corrupt.</exception>
-    public async Task<IEnumerable<ArchivedImage>> ListAsync() =>
+    public async Task<IEnumerable<ArchivedImage>> ListAsync(ImagePlatform host) =>
         Has("manifest.json") ? ReadDockerArchive()
-        : Has("index.json") ? await ReadOciLayoutAsync()
+        : Has("index.json") ? await ReadOciLayoutAsync(host)
         : throw new InvalidDataException(
             $"{_path} is neither a `docker save` archive nor an OCI layout: it has no manifest.json or index.json");
 
@@ -66,9 +66,9 @@ internal sealed class ImageArchive
             image => new ArchivedImage([.. (image.Names.IsDefault ? [] : image.Names).Select(Parse)], null,
                 image.Config ?? throw Missing("Config in manifest.json"), image.Layers.IsDefault ? [] : image.Layers));
 
-    private async Task<IEnumerable<ArchivedImage>> ReadOciLayoutAsync()
+    private async Task<IEnumerable<ArchivedImage>> ReadOciLayoutAsync(ImagePlatform host)
     {
-        var (index, host) = (ImageManifest.Parse(Read("index.json")), ImagePlatform.OfHost);
+        var index = ImageManifest.Parse(Read("index.json"));
         var found = new List<ArchivedImage>();
         foreach (var listed in index.CandidatesFor(host))
         {
@@ -132,7 +132,7 @@ internal sealed class ImageArchive
     {
         if (_entries is null)
         {
-            var file = Path.Combine(_path, NormalizePath(name));
+            var file = Path.Join(_path, NormalizePath(name));
             return File.Exists(file) ? File.OpenRead(file) : throw Missing(name);
         }
 
@@ -143,7 +143,7 @@ internal sealed class ImageArchive
     private InvalidDataException Missing(string name) => new($"{_path} is incomplete: {name} is missing");
 
     // Normalizes a path so that it cannot escape the archive.
-    private static string NormalizePath(string name) => Path.GetFullPath(name, "/")[1..];
+    private static string NormalizePath(string name) => SlashPath.Normalize(SlashPath.FromLocal(name));
 
     /// <param name="Digest">Null if the archive has no image manifest.</param>
     /// <param name="Config">A path in the archive, like each of the layers.</param>

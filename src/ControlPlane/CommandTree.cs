@@ -112,6 +112,8 @@ internal static class CommandTree
         };
         try
         {
+            var chosen = parsed.CommandResult;
+            if (parsed.Action == chosen.Command.Action) LinuxCommands.Check(chosen, terminal);
             return await parsed.InvokeAsync(configuration, interruption.Token);
         }
         catch (OperationCanceledException) when (interruption.IsCancellationRequested)

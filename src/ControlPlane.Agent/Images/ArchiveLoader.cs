@@ -12,7 +12,7 @@ internal static class ArchiveLoader
     {
         var path = archive.Source;
         var loaded = new List<StoredImage>();
-        foreach (var image in await archive.ListAsync())
+        foreach (var image in await archive.ListAsync(ImagePlatform.OfHost))
         {
             var names = image.Names.IsEmpty && name is not null ? [name] : image.Names;
             if (names.IsEmpty) throw new InvalidDataException($"an image in {path} has no name: set one with --name");

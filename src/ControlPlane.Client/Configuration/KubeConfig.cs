@@ -248,7 +248,16 @@ public sealed class KubeConfig
 
         try
         {
-            return X509Certificate2.CreateFromPem(certificate, key);
+            var pair = X509Certificate2.CreateFromPem(certificate, key);
+            if (!OperatingSystem.IsWindows()) return pair;
+
+            // Schannel cannot use an ephemeral key. An import stores the key in a file, which disposal deletes.
+            using (pair)
+            {
+                var stored = X509CertificateLoader.LoadPkcs12(pair.Export(X509ContentType.Pkcs12), null);
+                AppDomain.CurrentDomain.ProcessExit += (_, _) => stored.Dispose();
+                return stored;
+            }
         }
         catch (CryptographicException error)
         {

@@ -62,11 +62,14 @@ public sealed class DirectoryLayer
                 return NewEntry(TarEntryType.Directory, $"{path}/");
             case TarEntryType.SymbolicLink:
                 var link = NewEntry(TarEntryType.SymbolicLink, path);
-                link.LinkName = file.LinkTarget!;
+                link.LinkName = SlashPath.FromLocal(file.LinkTarget!);
                 return link;
             case TarEntryType.RegularFile:
                 var entry = NewEntry(TarEntryType.RegularFile, path);
-                entry.Mode = file.UnixFileMode.HasFlag(UnixFileMode.UserExecute) ? Executable : Readable;
+
+                // Windows has no executable bit. Like Docker, set it on every file.
+                var isExecutable = OperatingSystem.IsWindows() || file.UnixFileMode.HasFlag(UnixFileMode.UserExecute);
+                entry.Mode = isExecutable ? Executable : Readable;
 
                 // Web servers derive Last-Modified and ETag from it, so a fixed time would leave caches stale.
                 if (file.LastWriteTimeUtc > DateTime.UnixEpoch) entry.ModificationTime = file.LastWriteTimeUtc;

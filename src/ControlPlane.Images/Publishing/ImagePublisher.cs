@@ -35,18 +35,21 @@ public sealed class ImagePublisher : IDisposable
         }
     }
 
+    /// <summary>The platform to select from an index.</summary>
+    internal ImagePlatform Target { get; init; } = ImagePlatform.OfHost;
+
     /// <summary>The bytes of the current push. A layer from another registry counts twice: down and up.</summary>
     public (long Done, long Total) Progress =>
         (_downloads.ReceivedBytes + Volatile.Read(ref _uploadedBytes), Volatile.Read(ref _totalBytes));
 
-    /// <summary>Reads the images of a <c>docker save</c> archive or an OCI layout, for this host's platform.</summary>
+    /// <summary>Reads the images of a <c>docker save</c> archive or an OCI layout, for the target platform.</summary>
     /// <param name="path">An archive, which may be compressed, a directory, or <c>-</c> for standard input.</param>
     public Task<List<PreparedImage>> ReadArchiveAsync(string path, CancellationToken cancellationToken) =>
         ExplainAsync($"cannot read {path} as an image archive", async () =>
         {
             var archive = Directory.Exists(path) ? new ImageArchive(path) : new(path, Own(await ArchiveInput.OpenAsync(
                 path == "-" ? Console.OpenStandardInput() : File.OpenRead(path), NewFile, cancellationToken)));
-            return (await archive.ListAsync()).Select(image =>
+            return (await archive.ListAsync(Target)).Select(image =>
             {
                 var config = archive.Read(image.Config);
                 foreach (var (layer, expected) in image.Layers.Zip(ImageConfig.Parse(config).Layers))
@@ -61,7 +64,7 @@ public sealed class ImagePublisher : IDisposable
             }).ToList();
         });
 
-    /// <summary>Reads the manifest and configuration of a registry's image, for this host's platform.</summary>
+    /// <summary>Reads the manifest and configuration of a registry's image, for the target platform.</summary>
     public Task<PreparedImage> ResolveAsync(ImageReference name, CancellationToken cancellationToken) =>
         ExplainAsync($"cannot read the image {name}", async () =>
         {
@@ -122,7 +125,7 @@ public sealed class ImagePublisher : IDisposable
         async Task<ImageManifest> ReadAsync(string version) =>
             ImageManifest.Parse(await repository.GetManifestAsync(version, cancellationToken));
         var manifest = await (await ReadAsync(name.Version))
-            .ResolveAsync(ImagePlatform.OfHost, entry => ReadAsync(entry.Content.ToString()));
+            .ResolveAsync(Target, entry => ReadAsync(entry.Content.ToString()));
         _remoteLayers.UnionWith(manifest.Layers.Select(layer => layer.Content));
         var layers = manifest.Layers.Select(layer => new BlobSource(layer.Content, layer.Size,
             OciTypeOf(layer.MediaType), async stop =>
@@ -149,10 +152,10 @@ public sealed class ImagePublisher : IDisposable
         return file;
     }
 
-    // Unlinked at once, so that nothing is left if the process is killed.
+    // Unlinked at once, so that nothing is left if the process is killed. Windows needs FileShare.Delete for that.
     private static FileStream NewFile()
     {
-        var file = new FileStream(Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.None, 1);
+        var file = new FileStream(Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.Delete, 1);
         File.Delete(file.Name);
         return file;
     }

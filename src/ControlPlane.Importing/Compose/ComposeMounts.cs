@@ -83,6 +83,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
             var options = volume["volume"];
             Mount(volume, source, target, isReadOnly, options["nocopy"].Flag != true, options["subpath"].Text);
         }
+        else if (type == "bind" && source is [_, ':', '/' or '\\', ..]) volume.LeaveOut("nodes have no Windows paths");
         else if (type == "bind") Mount(volume, Path.Combine(".", source), target, isReadOnly);
         else volume.LeaveOut($"the type {type} is not converted");
     }
@@ -142,7 +143,8 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
 
         var name = NameFor($"{main.Pod.Name}-{target}");
         AddFile(name, content, isSecret: false);
-        var isExecutable = File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
+        var isExecutable = OperatingSystem.IsWindows() ? content is [(byte)'#', (byte)'!', ..]
+            : File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
         var settings = Map(("name", name), ("defaultMode", isExecutable ? 0b111_101_101 : null));
         main.Mount(main.Pod.AddVolume(null, "configMap", settings), target, isReadOnly: true, Key);
     }

@@ -22,13 +22,22 @@ internal sealed class Terminal(TextWriter @out,
     /// <summary>The terminal's width in columns, or a default.</summary>
     public int Width => width;
 
+    /// <summary>Whether the command runs on Linux. Elsewhere, only the client commands work.</summary>
+    public bool IsLinux { get; init; } = OperatingSystem.IsLinux();
+
     /// <summary>Returns the terminal of this process. Honors <c>NO_COLOR</c> and <c>TERM=dumb</c>.</summary>
     public static Terminal OfProcess()
     {
         var isPlain = !string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"))
             || Environment.GetEnvironmentVariable("TERM") == "dumb";
+
+        // Windows would encode redirected output in the console's code page, and its old console has no colors.
+        var isWindows = OperatingSystem.IsWindows();
+        isPlain |= isWindows && Environment.GetEnvironmentVariable("WT_SESSION") is null;
         return new(
-            Console.Out,
+            isWindows && Console.IsOutputRedirected
+                ? TextWriter.Synchronized(new StreamWriter(Console.OpenStandardOutput()) { AutoFlush = true })
+                : Console.Out,
             Console.Error,
             new StreamReader(Console.OpenStandardInput()),
             !Console.IsOutputRedirected && !isPlain,

@@ -107,7 +107,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
             throw new UsageException($"--registry: \"{registry}\" must start with a host, such as ghcr.io/team");
         }
 
-        using var publisher = new ImagePublisher(cluster.Connection, MirrorsOf(parsed), ImagePushCommand.DockerConfig);
+        using var publisher = await ImagePushCommand.NewPublisherAsync(cluster, MirrorsOf(parsed), terminal, stop);
         var image = await BuildAsync(publisher, directory, from, parsed.GetValue(_dryRun), stop);
         var pinned = target with { Tag = null, Digest = image.Digest };
         var app = new AppVersion(name, cluster.Namespace, pinned.ToString(), processes, port)
@@ -150,14 +150,14 @@ internal sealed partial class DeployCommand(Terminal terminal)
         {
             if (!IsArchive(from)) return await publisher.ResolveAsync(ImagePushCommand.ParseName("--from", from), stop);
             if (!Path.Exists(from)) throw new UsageException($"--from: {from} does not exist");
-            files.Remove(Path.GetRelativePath(directory, from));
+            files.Remove(SlashPath.FromLocal(Path.GetRelativePath(directory, from)));
             return await publisher.ReadArchiveAsync(from, stop) is [var only] ? only
                 : throw new UsageException($"--from: {from} must contain exactly one image");
         }
     }
 
     // Not by existence: a project may well have a file or directory named "node".
-    private static bool IsArchive(string from) => ArchivePath().IsMatch(from);
+    private static bool IsArchive(string from) => Path.IsPathFullyQualified(from) || ArchivePath().IsMatch(from);
 
     private SortedDictionary<string, string> ReadProcesses(ParseResult parsed, string directory)
     {

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Images;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
@@ -20,7 +21,7 @@ internal sealed partial class DockerIgnore
             try
             {
                 var isException = line[0] == '!';
-                var glob = Path.GetFullPath(isException ? line[1..].TrimStart() : line, "/").Trim('/');
+                var glob = SlashPath.Normalize(isException ? line[1..].TrimStart() : line);
 
                 // The linear-time engine is slow to construct, so use it only where backtracking could explode.
                 var engine = glob.Count('*') > 4 ? RegexOptions.NonBacktracking : RegexOptions.None;

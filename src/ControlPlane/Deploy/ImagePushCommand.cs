@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
@@ -14,7 +16,7 @@ namespace ControlPlane.Deploy;
 internal static class ImagePushCommand
 {
     /// <summary>The file in which <c>docker login</c> stores credentials.</summary>
-    public static string DockerConfig => Path.Combine(
+    private static string DockerConfig => Path.Combine(
         Environment.GetEnvironmentVariable("DOCKER_CONFIG") is { Length: > 0 } directory ? directory
             : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".docker"),
         "config.json");
@@ -49,7 +51,7 @@ internal static class ImagePushCommand
                 ? text
                 : $"{ImageTag.RegistryHost}/{cluster.Namespace}/{text}");
             var given = parsed.GetValue(name) is { } chosen ? Qualify(chosen) : null;
-            using var publisher = new ImagePublisher(cluster.Connection, RegistryAddresses.Default, DockerConfig);
+            using var publisher = await NewPublisherAsync(cluster, RegistryAddresses.Default, terminal, stop);
             var images = await ProgressIndicator.ShowAsync(terminal, "reading", publisher.ReadArchiveAsync(path, stop));
             IEnumerable<ImageReference> TargetsOf(PreparedImage image) => given is not null ? [given]
                 : image.Names.IsEmpty ? throw new UsageException($"an image in {path} has no name: set one with --name")
@@ -66,6 +68,21 @@ internal static class ImagePushCommand
             return ExitCode.Success;
         });
         return push;
+    }
+
+    /// <summary>
+    /// Returns a publisher for this host's architecture, or for the server's if this host cannot be a node: an arm64
+    /// Mac often deploys to amd64.
+    /// </summary>
+    public static async Task<ImagePublisher> NewPublisherAsync(
+        Cluster cluster, RegistryAddresses registries, Terminal terminal, CancellationToken stop)
+    {
+        var version = terminal.IsLinux ? null
+            : JsonNode.Parse(await cluster.Connection.FetchAsync(HttpMethod.Get, "/version", cancellationToken: stop));
+        return new(cluster.Connection, registries, DockerConfig)
+        {
+            Target = version.Text("platform").Split('/') is [var os, var cpu] ? new(os, cpu) : ImagePlatform.OfHost,
+        };
     }
 
     /// <summary>Pushes with a progress bar, and prints the result.</summary>

@@ -47,6 +47,7 @@ internal static class DoctorCommand
                 : Connect(options, parsed, terminal);
             if (cluster is null)
             {
+                LinuxCommands.Require("doctor --host", terminal);
                 return Report("this host", HostChecks.All, [.. HostChecks.Run(
                     directory ?? (Environment.IsPrivilegedProcess ? "/var/lib" : "."),
                     wanted.Length > 0 ? wanted.Select(port => (int)port) : [6443, 7000])]);

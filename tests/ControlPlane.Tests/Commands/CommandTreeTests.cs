@@ -84,6 +84,39 @@ public sealed class CommandTreeTests
         Assert.Matches("^controlplane [0-9]+\\.[0-9]+\\.[0-9]+\n$", _out.ToString());
     }
 
+    [Theory]
+    [InlineData("dev", "--until-complete")]
+    [InlineData("server", "")]
+    [InlineData("agent", "--runtime none")]
+    [InlineData("install", "--print agent")]
+    [InlineData("image list", "--data /dev/null/none")]
+    [InlineData("init", "--data /dev/null/none")]
+    [InlineData("doctor --host", "")]
+    public async Task Outside_Linux_a_server_command_fails_with_one_message(string command, string arguments)
+    {
+        Assert.Equal(ExitCode.Failed, await RunElsewhereAsync($"{command} {arguments}"));
+        Assert.StartsWith($"error: `controlplane {command}` needs Linux. ", _error.ToString());
+        Assert.Empty(_out.ToString());
+    }
+
+    [Theory]
+    [InlineData("server --help", "--peer-listen")]
+    [InlineData("version --client", "controlplane ")]
+    [InlineData("image push /no/such/file", "does not exist")]
+    [InlineData("member list --kubeconfig /no/such/file", "no kubeconfig")]
+    public async Task Outside_Linux_the_help_and_the_client_commands_run(string line, string expected)
+    {
+        await RunElsewhereAsync(line);
+        Assert.Contains(expected, $"{_out}{_error}");
+        Assert.DoesNotContain("needs Linux", _error.ToString());
+    }
+
+    private Task<int> RunElsewhereAsync(string line)
+    {
+        var terminal = new Terminal(_out, _error, TextReader.Null) { IsLinux = false };
+        return CommandTree.RunAsync(CommandTree.Create(terminal), line.Trim().Split(' '), terminal);
+    }
+
     private Terminal Quiet() => new(_out, _error, new StringReader(""));
 
     private Task<int> RunAsync(string line) =>

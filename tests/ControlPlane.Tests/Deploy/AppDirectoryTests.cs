@@ -3,6 +3,8 @@ using System.IO.Compression;
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Deploy;
+using ControlPlane.Harness;
+using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Server.Messages;
 
@@ -69,6 +71,7 @@ public sealed class AppDirectoryTests : IDisposable
         File.CreateSymbolicLink(Path.Combine(_root, "link"), "data");
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         socket.Bind(new UnixDomainSocketEndPoint(Path.Combine(_root, "socket")));
+        Assert.Empty((await BinaryProcess.RunAsync("mkfifo", _root, null, ["pipe"])).Error);
 
         var paths = AppFiles.List(_root, Stop);
         await using FileStream first = File.Create(Write("1")), second = File.Create(Write("2"));
@@ -79,6 +82,13 @@ public sealed class AppDirectoryTests : IDisposable
         while (tar.GetNextEntry() is { } entry) entries += $" {entry.Name[3..]}:{Convert.ToString((int)entry.Mode, 8)}";
         Assert.Equal(" /:755 /a:644 /cache/:755 /cache/keep/:755 /cache/keep/y:644 /link:755 /run:755", entries);
     }
+
+    [Theory]
+    [InlineData("./a//b/", "a/b")]
+    [InlineData("/../../a/b/../c", "a/c")]
+    [InlineData(@"**/\[a", @"**/\[a")]
+    public void A_path_is_normalized_within_the_root(string path, string expected) =>
+        Assert.Equal(expected, SlashPath.Normalize(path));
 
     private string Write(string name, string text = "")
     {

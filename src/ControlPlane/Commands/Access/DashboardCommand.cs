@@ -39,17 +39,21 @@ internal static class DashboardCommand
                     + $"its port: ssh -L {link.Port}:127.0.0.1:{link.Port} {server.Host}");
             }
 
-            if (parsed.GetValue(open)) Open(text);
+            if (parsed.GetValue(open)) Open(link);
             return ExitCode.Success;
         });
         return command;
     }
 
-    private static void Open(string link)
+    private static void Open(Uri link)
     {
+        // The shell would also start a program, and the link comes from the server.
+        if (link.Scheme is not ("http" or "https")) throw new CommandException("the link is not an HTTP URL");
         try
         {
-            using var browser = Process.Start(new ProcessStartInfo("xdg-open") { ArgumentList = { link } });
+            using var browser = Process.Start(OperatingSystem.IsWindows()
+                ? new ProcessStartInfo(link.AbsoluteUri) { UseShellExecute = true }
+                : new ProcessStartInfo(OperatingSystem.IsMacOS() ? "open" : "xdg-open", [link.AbsoluteUri]));
         }
         catch (Win32Exception missing)
         {

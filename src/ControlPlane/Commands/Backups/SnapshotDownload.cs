@@ -1,5 +1,6 @@
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
+using ControlPlane.Platform;
 using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Messages;
 
@@ -45,12 +46,9 @@ internal static class SnapshotDownload
     private static async Task<long> FetchAsync(Cluster cluster, string path, CancellationToken cancellationToken)
     {
         // The snapshot contains Secrets, so create the file with mode 0600.
-        await using var file = new FileStream(path, new FileStreamOptions
-        {
-            Mode = FileMode.Create,
-            Access = FileAccess.Write,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
-        });
+        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = AtomicFile.OwnerOnly;
+        await using var file = new FileStream(path, options);
         using var response = await cluster.Connection.SendAsync(HttpMethod.Get,
             MemberApi.Root + "snapshot", accept: "application/octet-stream", cancellationToken: cancellationToken);
         await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);

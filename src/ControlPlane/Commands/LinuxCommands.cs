@@ -1,0 +1,31 @@
+using System.CommandLine.Parsing;
+using ControlPlane.Cli;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Commands;
+
+/// <summary>Rejects the commands that run a server or a node, or work on its files, on macOS and Windows.</summary>
+internal static class LinuxCommands
+{
+    private static readonly string[] Names =
+    [
+        "dev", "init", "server", "agent", "ingress-proxy", "install", "uninstall", "image load", "image list",
+        "image prune", "backup restore", "snapshot restore", "member force-new-cluster",
+    ];
+
+    /// <exception cref="CommandException">The command needs Linux, and this is another system.</exception>
+    public static void Check(CommandResult result, Terminal terminal)
+    {
+        var name = result.Parent is CommandResult { Parent: not null } group
+            ? $"{group.Command.Name} {result.Command.Name}" : result.Command.Name;
+        if (Names.Contains(name)) Require(name, terminal);
+    }
+
+    /// <exception cref="CommandException">This is not Linux.</exception>
+    public static void Require(string command, Terminal terminal)
+    {
+        if (terminal.IsLinux) return;
+        throw new CommandException($"`controlplane {command}` needs Linux. Run it on a Linux host, in a VM or in "
+            + "WSL 2, and use the client commands from here with that cluster's kubeconfig.");
+    }
+}
