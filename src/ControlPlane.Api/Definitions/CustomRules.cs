@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Definitions;
@@ -61,8 +62,9 @@ internal sealed class CustomRules : KindRules
         updated.Metadata()["generation"] = (existing.Number("metadata", "generation") ?? 0) + 1;
     }
 
-    public override void ValidateDefined(JsonObject document, JsonObject? existing, FieldErrors errors)
+    internal override void CheckDefined(ObjectCheck check, JsonObject? existing)
     {
+        var (document, errors) = (check.Value, check.Errors);
         new StructuralValidation(errors).Check(document, _schema.Structure, existing);
         if (_schema.Rules is not { } rules) return;
         // CEL rules rely on types and limits, so skip them until those are valid, as Kubernetes does.

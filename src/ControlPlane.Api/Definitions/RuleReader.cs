@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Definitions;
 
@@ -18,6 +19,10 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
     [
         new("name", CelType.String), new("generateName", CelType.String),
     ]);
+
+    /// <summary>Reports the errors in the rules of a definition's root schema.</summary>
+    public static void Check(ObjectCheck schema) =>
+        new RuleReader(schema.Errors, isStrict: true).Read(schema.Value, schema.PathOf(""));
 
     /// <summary>Compiles the rules of a root schema.</summary>
     /// <param name="path">The schema's path in the definition.</param>

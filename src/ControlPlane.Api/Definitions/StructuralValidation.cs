@@ -49,6 +49,10 @@ internal sealed class StructuralValidation
 
     private bool ShouldStop => _budget.IsExhausted || _hasProbeFailed;
 
+    /// <summary>Validates a field of a built-in kind, such as a default in a definition. It must be present.</summary>
+    public static void CheckField(ObjectCheck owner, string field, StructuralSchema schema, Budget budget) =>
+        new StructuralValidation(owner.Errors, owner.PathOf(field), budget).Check(owner.Value[field]!, schema);
+
     /// <param name="old">
     /// The stored value, or null on create. Unchanged values are not validated (ratcheting). Otherwise a stricter
     /// schema could block every update to an object, and its deletion.

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Expressions;
@@ -53,7 +52,7 @@ public sealed class AdmissionExpressions
     /// evaluated.
     /// </summary>
     public static AdmissionExpressions Compile(JsonObject owner) =>
-        new(ObjectCheck.Of(owner, new FieldErrors()), isStrict: false);
+        new(ObjectCheck.Of(owner), isStrict: false);
 
     /// <summary>Evaluates <c>matchConditions</c>.</summary>
     /// <param name="inputs">

@@ -31,8 +31,7 @@ internal sealed class KindRow
         _resource = known with { Subresources = served.ToImmutable() };
         View = view;
         Rules = rules ?? KindRules.PlainFor(_resource);
-        rules?.TypeValidation = (document, errors) =>
-            TypeRuleTable.Validate(document, SchemaCatalog.BuiltIn.Of(_resource), errors);
+        rules?.TypeValidation = document => TypeRuleTable.Check(document, SchemaCatalog.BuiltIn.Of(_resource));
         rules?.TypeWarnings = (document, warnings) => TypeWarningTable.All.Add(document, _resource, warnings);
     }
 

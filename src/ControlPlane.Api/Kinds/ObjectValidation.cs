@@ -18,25 +18,30 @@ public static class ObjectValidation
         JsonObject document, JsonObject? existing, ResourceDescriptor resource, string? subresource)
     {
         var rules = KindTable.RulesOf(resource);
-        var errors = ValidateAlone(document, resource, subresource);
-        if (existing is null) rules.ValidateCreate(document, errors);
+        var check = CheckAlone(document, resource, subresource);
+        if (existing is null) rules.CheckCreate(check);
         else
         {
-            if (errors.Any) errors = errors.Except(ValidateAlone(existing, resource, subresource));
-            SchemaValidation.ValidateUpdate(document, existing, resource, errors);
-            rules.ValidateUpdate(document, existing, subresource, errors);
+            if (check.HasErrors)
+            {
+                var stored = CheckAlone(existing, resource, subresource);
+                check = ObjectCheck.Of(document, check.Errors.Except(stored.Errors));
+            }
+
+            SchemaValidation.ValidateUpdate(document, existing, resource, check.Errors);
+            rules.CheckUpdate(check, existing, subresource);
         }
 
-        rules.ValidateDefined(document, existing, errors);
-        return errors;
+        rules.CheckDefined(check, existing);
+        return check.Errors;
     }
 
-    private static FieldErrors ValidateAlone(JsonObject document, ResourceDescriptor resource, string? subresource)
+    private static ObjectCheck CheckAlone(JsonObject document, ResourceDescriptor resource, string? subresource)
     {
-        var (errors, rules) = (new FieldErrors(), KindTable.RulesOf(resource));
-        SchemaValidation.Validate(document, resource, errors, isMetadataOnly: subresource == "status");
-        if (subresource == "status") rules.ValidateStatus(document, errors);
-        else rules.Validate(document, errors);
-        return errors;
+        var (check, rules) = (ObjectCheck.Of(document), KindTable.RulesOf(resource));
+        SchemaValidation.Validate(document, resource, check.Errors, isMetadataOnly: subresource == "status");
+        if (subresource == "status") rules.CheckStatus(check);
+        else rules.CheckWithTypes(check);
+        return check;
     }
 }

@@ -1,6 +1,4 @@
 using System.Collections.Frozen;
-using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.AdmissionRegistration;
 using ControlPlane.Api.Kinds.Devices;
 using ControlPlane.Api.Kinds.FlowControl;
@@ -28,8 +26,7 @@ internal static class TypeRuleTable
         rule => rule.Validate,
         StringComparer.Ordinal);
 
-    public static void Validate(JsonObject document, SchemaNode schema, FieldErrors errors) =>
-        SchemaWalk.Visit(ObjectCheck.Of(document, errors), schema, Validate);
+    public static void Check(ObjectCheck document, SchemaNode schema) => SchemaWalk.Visit(document, schema, Validate);
 
     private static void Validate(ObjectCheck check, SchemaNode schema)
     {

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Rules;
@@ -13,6 +14,8 @@ namespace ControlPlane.Api.Rules;
 /// </summary>
 public class KindRules
 {
+    private const string UseObjectValidation = "Use ObjectValidation.Validate, which runs all checks of a write.";
+
     private static readonly KindRules Plain = new();
     private static readonly KindRules PlainWithStatus = new(hasStatus: true);
 
@@ -95,19 +98,19 @@ public class KindRules
     /// <summary>
     /// Validates everything except metadata and status: first the kind's own rules, then those of its nested types.
     /// </summary>
-    public virtual void Validate(JsonObject document, FieldErrors errors)
+    internal virtual void CheckWithTypes(ObjectCheck document)
     {
-        ValidateKind(document, errors);
-        TypeValidation?.Invoke(document, errors);
+        Check(document);
+        TypeValidation?.Invoke(document);
     }
 
     /// <summary>Applies each <see cref="TypeRule"/> to an object of the kind. Set by the kind table.</summary>
-    internal Action<JsonObject, FieldErrors>? TypeValidation { get; set; }
+    internal Action<ObjectCheck>? TypeValidation { get; set; }
 
     /// <summary>
     /// Validates the rules specific to this kind, as opposed to types that it shares with other kinds.
     /// </summary>
-    internal virtual void ValidateKind(JsonObject document, FieldErrors errors)
+    internal virtual void Check(ObjectCheck document)
     {
     }
 
@@ -115,7 +118,7 @@ public class KindRules
     internal virtual ImmutableArray<string> MetadataFixedOnStatus => ["ownerReferences"];
 
     /// <summary>Validates the rules that apply only on create.</summary>
-    public virtual void ValidateCreate(JsonObject document, FieldErrors errors)
+    internal virtual void CheckCreate(ObjectCheck document)
     {
     }
 
@@ -123,20 +126,46 @@ public class KindRules
     /// Validates the status. A write to <c>/status</c> skips the spec rules, because the rest of the object was
     /// validated when it was stored.
     /// </summary>
-    public virtual void ValidateStatus(JsonObject document, FieldErrors errors)
+    internal virtual void CheckStatus(ObjectCheck document)
     {
     }
 
     /// <summary>Validates an update: immutable fields and allowed transitions.</summary>
-    public virtual void ValidateUpdate(JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal virtual void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
     }
 
     /// <summary>Validates a custom object against its definition. Runs last.</summary>
     /// <param name="existing">The stored object, or null on create.</param>
-    public virtual void ValidateDefined(JsonObject document, JsonObject? existing, FieldErrors errors)
+    internal virtual void CheckDefined(ObjectCheck document, JsonObject? existing)
     {
     }
+
+    /// <summary>Validates everything except metadata and status.</summary>
+    [Obsolete(UseObjectValidation)]
+    public virtual void Validate(JsonObject document, FieldErrors errors) =>
+        CheckWithTypes(ObjectCheck.Of(document, errors));
+
+    /// <summary>Validates the rules that apply only on create.</summary>
+    [Obsolete(UseObjectValidation)]
+    public virtual void ValidateCreate(JsonObject document, FieldErrors errors) =>
+        CheckCreate(ObjectCheck.Of(document, errors));
+
+    /// <summary>Validates the status.</summary>
+    [Obsolete(UseObjectValidation)]
+    public virtual void ValidateStatus(JsonObject document, FieldErrors errors) =>
+        CheckStatus(ObjectCheck.Of(document, errors));
+
+    /// <summary>Validates immutable fields and allowed transitions.</summary>
+    [Obsolete(UseObjectValidation)]
+    public virtual void ValidateUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
+        CheckUpdate(ObjectCheck.Of(updated, errors), existing, subresource);
+
+    /// <summary>Validates a custom object against its definition.</summary>
+    [Obsolete(UseObjectValidation)]
+    public virtual void ValidateDefined(JsonObject document, JsonObject? existing, FieldErrors errors) =>
+        CheckDefined(ObjectCheck.Of(document, errors), existing);
 
     /// <summary>Adds warnings for fields that are accepted but have no effect.</summary>
     public virtual void Warn(JsonObject document, ICollection<string> warnings) =>

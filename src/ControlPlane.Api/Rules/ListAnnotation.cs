@@ -1,6 +1,5 @@
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Rules;
 
@@ -11,12 +10,12 @@ internal static class ListAnnotation
         value?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
 
     /// <param name="problemOf">Returns what is wrong with an element, or null.</param>
-    public static void Validate(JsonObject document, string name, Func<string, string?> problemOf, FieldErrors errors)
+    public static void Validate(ObjectCheck document, string name, SyntaxRule problemOf)
     {
-        foreach (var element in Split(document.TextOrNull("metadata", "annotations", name)))
+        foreach (var element in Split(document.Value.TextOrNull("metadata", "annotations", name)))
         {
             if (problemOf(element) is not { } problem) continue;
-            errors.Invalid($"metadata.annotations[{name}]", Fields.Show(element), problem);
+            document.ChildOrEmpty("metadata").Invalid(("annotations", name), element, problem);
         }
     }
 }

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Rules;
@@ -17,20 +16,12 @@ internal abstract class StoredKindRules(string warning, bool hasStatus = false, 
 
     internal override ImmutableArray<string> MetadataFixedOnStatus => AllMetadata;
 
-    public sealed override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal sealed override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        if (subresource is null) CheckUpdate(ObjectCheck.Of(updated, errors), existing);
+        if (subresource is null) CheckUpdate(updated, existing);
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) => warnings.Add(warning);
-
-    internal sealed override void ValidateKind(JsonObject document, FieldErrors errors) =>
-        Check(ObjectCheck.Of(document, errors));
-
-    protected virtual void Check(ObjectCheck document)
-    {
-    }
 
     protected virtual void CheckUpdate(ObjectCheck updated, JsonObject existing)
     {

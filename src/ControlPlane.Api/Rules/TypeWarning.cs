@@ -34,7 +34,7 @@ internal sealed class TypeWarnings(IEnumerable<TypeWarning> all)
         .ToFrozenDictionary(group => $"io.k8s.api.{group.Key}", group => group.ToArray(), StringComparer.Ordinal);
 
     public void Add(JsonObject document, ResourceDescriptor resource, ICollection<string> warnings) =>
-        SchemaWalk.Visit(ObjectCheck.Of(document, new()), SchemaCatalog.BuiltIn.Of(resource), (value, schema) =>
+        SchemaWalk.Visit(ObjectCheck.Of(document), SchemaCatalog.BuiltIn.Of(resource), (value, schema) =>
         {
             if (schema.Name is null || !ByType.TryGetValue(schema.Name, out var found)) return;
             foreach (var warning in found) warning.Add(value, warnings);

@@ -1,3 +1,4 @@
+using System.Globalization;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Rules;
@@ -25,6 +26,33 @@ internal static class ValueSyntax
     {
         check.Between(field, 1, 65535);
         check.Syntax(field, PortName);
+    }
+
+    /// <summary>Checks that a field is a non-negative number or percentage.</summary>
+    /// <returns>The number or percentage, or null if the field is absent or has neither form.</returns>
+    public static long? CountOrPercentage(this ObjectCheck check, string field)
+    {
+        if (!check.Has(field)) return null;
+        check.NotNegative(field);
+        if (check.Number(field) is { } count) return count;
+        if (check.Text(field) is [.. var digits, '%'] && int.TryParse(digits, NumberStyles.None, null, out var percent))
+        {
+            return percent;
+        }
+
+        check.Invalid(
+            field, "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%', or '93%')");
+        return null;
+    }
+
+    /// <summary>Checks that a field is a domain-prefixed path such as <c>acme.io/foo</c>.</summary>
+    public static void DomainPrefixedPath(this ObjectCheck check, string field, int lengthMax)
+    {
+        check.Syntax(field, name =>
+            name.Split('/', 2) is [[_, ..] domain, [_, ..]] && !name.AsSpan().ContainsAnyExceptInRange('!', '~')
+                ? ObjectNames.Dns1123SubdomainProblem(domain)
+                : "must be a domain-prefixed path (such as \"acme.io/foo\")");
+        check.AtMost(field, lengthMax);
     }
 
     public static string? IpAddress(string text) => NetworkAddress.TryParse(text, out _)

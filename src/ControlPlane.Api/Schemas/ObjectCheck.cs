@@ -1,17 +1,17 @@
-using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
 /// <summary>Returns why a string is invalid, or null if it is valid.</summary>
 internal delegate string? SyntaxRule(string value);
 
-/// <summary>A JSON object under validation, with its position in the document. Methods take the name of one of its
-/// fields, or "" for the object itself. A path is formatted only when an error is reported.</summary>
+/// <summary>A JSON object under validation, with its position in the document. Methods select a part of it with a
+/// <see cref="FieldRef"/>. A path is formatted only when an error is reported.</summary>
 /// <remarks>Checks of a value pass when the field is absent. Use <see cref="Require"/> for mandatory fields.</remarks>
 internal sealed class ObjectCheck
 {
@@ -36,26 +36,42 @@ internal sealed class ObjectCheck
 
     public FieldErrors Errors { get; }
 
-    public static ObjectCheck Of(JsonObject document, FieldErrors errors) => new(document, null, "", -1, errors);
+    /// <summary>Whether an error has been reported anywhere in the document.</summary>
+    public bool HasErrors => Errors.Any;
 
-    public string PathOf(string field)
+    public static ObjectCheck Of(JsonObject document, FieldErrors? errors = null) =>
+        new(document, null, "", -1, errors ?? new());
+
+    public string PathOf(FieldRef field)
     {
-        var own = Parent is null ? ""
-            : _index < 0 ? Parent.PathOf(Name)
-            : string.Create(CultureInfo.InvariantCulture, $"{Parent.PathOf(Name)}[{_index}]");
-        return own.Length == 0 ? field : field.Length == 0 ? own : $"{own}.{field}";
+        var (own, last) = (Parent?.PathOf((Name, _index)) ?? "", field.ToString());
+        return own.Length == 0 ? last : last.Length == 0 ? own : $"{own}.{last}";
+    }
+
+    /// <exception cref="ApiException">422 with all errors of the document, if it has any.</exception>
+    public void ThrowIfInvalid(GroupVersionKind kind, string name)
+    {
+        if (HasErrors) throw ApiErrors.Invalid(kind, name, Errors);
     }
 
     /// <summary>Returns the object in a field, or null if the field is absent.</summary>
     public ObjectCheck? Child(string field) =>
         Value[field] is JsonObject child ? new(child, this, field, -1, Errors) : null;
 
-    /// <summary>Returns the object in a field, or an empty object if the field is absent.</summary>
-    public ObjectCheck ChildOrEmpty(string field) => Child(field) ?? new([], this, field, -1, Errors);
+    /// <summary>Returns the object at a path of fields, or an empty object if it is absent.</summary>
+    public ObjectCheck ChildOrEmpty(params ReadOnlySpan<string> path)
+    {
+        var check = this;
+        foreach (var field in path) check = check.Child(field) ?? check.Alias(field, []);
+        return check;
+    }
 
-    /// <summary>Wraps the object under a key of a map field.</summary>
-    public ObjectCheck Entry(string field, string key, JsonObject entry) =>
-        new(entry, this, $"{field}[{key}]", -1, Errors);
+    /// <summary>Wraps any object so that its errors are reported under the given field.</summary>
+    public ObjectCheck Alias(FieldRef field, JsonObject value) => new(value, this, field.ToString(), -1, Errors);
+
+    /// <summary>Returns the values of a map. One that is not an object counts as an empty object.</summary>
+    public IEnumerable<ObjectCheck> Entries(string field) =>
+        (Value.Object(field) ?? []).Select(entry => Alias((field, entry.Key), entry.Value as JsonObject ?? []));
 
     public IEnumerable<ObjectCheck> Items(string field) => Value[field] is JsonArray items ? ItemsOf(field, items) : [];
 
@@ -80,18 +96,29 @@ internal sealed class ObjectCheck
         return count;
     }
 
-    public void Required(string field, string detail = "") => Errors.Required(PathOf(field), detail);
+    public void Required(FieldRef field, string detail = "") => Errors.Required(PathOf(field), detail);
 
-    public void Forbidden(string field, string detail) => Errors.Forbidden(PathOf(field), detail);
+    public void Forbidden(FieldRef field, string detail) => Errors.Forbidden(PathOf(field), detail);
 
-    public void Invalid(string field, string detail) => Errors.Invalid(PathOf(field), Show(field), detail);
+    public void Invalid(FieldRef field, string detail) => Errors.Invalid(PathOf(field), Show(field), detail);
 
-    public void Invalid(string field, JsonNode? value, string detail) =>
+    public void Invalid(FieldRef field, JsonNode? value, string detail) =>
         Errors.Invalid(PathOf(field), Fields.Show(value), detail);
 
-    public void Duplicate(string field) => Errors.Duplicate(PathOf(field), Show(field));
+    /// <summary>Reports an invalid value with an unquoted placeholder instead of the value.</summary>
+    public void InvalidAs(FieldRef field, string placeholder, string detail) =>
+        Errors.Invalid(PathOf(field), placeholder, detail);
 
-    public void NotFound(string field) => Errors.NotFound(PathOf(field), Show(field));
+    public void NotSupported(FieldRef field, string value, params ReadOnlySpan<string> supported) =>
+        Errors.NotSupported(PathOf(field), value, supported);
+
+    public void TooLong(FieldRef field, int lengthMax) => Errors.TooLong(PathOf(field), lengthMax);
+
+    public void Duplicate(FieldRef field, JsonNode? value) => Errors.Duplicate(PathOf(field), Fields.Show(value));
+
+    public void Duplicate(FieldRef field) => Errors.Duplicate(PathOf(field), Show(field));
+
+    public void NotFound(FieldRef field) => Errors.NotFound(PathOf(field), Show(field));
 
     /// <summary>Reports each field that is absent, an empty string or an empty list.</summary>
     /// <returns>True if all are present.</returns>
@@ -115,7 +142,7 @@ internal sealed class ObjectCheck
         {
             for (var i = 0; i < items.Count; i++)
             {
-                if (rule(items[i].Text()) is { } problem) Invalid($"{field}[{i}]", items[i], problem);
+                if (rule(items[i].Text()) is { } problem) Invalid((field, i), items[i], problem);
             }
         }
         else if (Value.TextOrNull(field) is { } text && rule(text) is { } problem) Invalid(field, problem);
@@ -134,13 +161,19 @@ internal sealed class ObjectCheck
             for (var i = 0; i < items.Count; i++)
             {
                 if (supported.Contains(items[i].Text())) continue;
-                Errors.NotSupported(PathOf($"{field}[{i}]"), items[i].Text(), supported);
+                Errors.NotSupported(PathOf((field, i)), items[i].Text(), supported);
             }
         }
         else if (Value.TextOrNull(field) is { } text && !supported.Contains(text))
         {
             Errors.NotSupported(PathOf(field), text, supported);
         }
+    }
+
+    /// <summary>Like <see cref="OneOf"/> for a string, but reports an absent value as unsupported too.</summary>
+    public void RequireOneOf(string field, params ReadOnlySpan<string> supported)
+    {
+        if (!supported.Contains(Text(field))) NotSupported(field, Text(field), supported);
     }
 
     /// <summary>Checks a number, or each number of a list. Both bounds are inclusive.</summary>
@@ -150,7 +183,7 @@ internal sealed class ObjectCheck
         {
             for (var i = 0; i < items.Count; i++)
             {
-                if (items[i].Number() < min || items[i].Number() > max) Invalid($"{field}[{i}]", items[i], Problem());
+                if (items[i].Number() < min || items[i].Number() > max) Invalid((field, i), items[i], Problem());
             }
         }
         else if (Number(field) < min || Number(field) > max) Invalid(field, Problem());
@@ -177,7 +210,7 @@ internal sealed class ObjectCheck
         foreach (var (name, value) in Value.Object(field) ?? [])
         {
             if (Amount(field, name) is not { IsNegative: true }) continue;
-            Invalid($"{field}[{name}]", value, "must be greater than or equal to 0");
+            Invalid((field, name), value, "must be greater than or equal to 0");
         }
     }
 
@@ -195,7 +228,7 @@ internal sealed class ObjectCheck
         var seen = new HashSet<string>(StringComparer.Ordinal);
         for (var i = 0; i < items.Count; i++)
         {
-            if (!seen.Add(items[i].Text())) Errors.Duplicate(PathOf($"{field}[{i}]"), Fields.Show(items[i]));
+            if (!seen.Add(items[i].Text())) Errors.Duplicate(PathOf((field, i)), Fields.Show(items[i]));
         }
     }
 
@@ -238,6 +271,6 @@ internal sealed class ObjectCheck
     }
 
     // Objects are abbreviated: they can be large, and their path identifies them.
-    private string Show(string field) => (field.Length == 0 ? Value : Value[field]) is var node
+    private string Show(FieldRef field) => field.ValueIn(Value) is var node
         && node?.GetValueKind() == JsonValueKind.Object ? "{…}" : Fields.Show(node);
 }

@@ -32,7 +32,7 @@ internal static class SchemaWalk
                 case SchemaType.Map when node is JsonObject entries:
                     foreach (var (key, entry) in entries)
                     {
-                        if (entry is JsonObject value) Visit(check.Entry(name, key, value), type, visitor);
+                        if (entry is JsonObject value) Visit(check.Alias((name, key), value), type, visitor);
                     }
 
                     break;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -23,9 +22,9 @@ internal sealed class AdmissionPolicyBindingRules() : KindRules(hasGeneration: t
         return [Cell.Name(document), document.Text("spec", "policyName"), shown, Cell.Age(document, now)];
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        var spec = document.ChildOrEmpty("spec");
         spec.RequireSyntax("policyName", ObjectNames.Dns1123SubdomainProblem);
         if (spec.Child("paramRef") is { } reference)
         {

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -29,9 +28,9 @@ internal sealed class AdmissionPolicyRules() : KindRules(hasStatus: true, hasGen
         Cell.Age(document, now),
     ];
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        var spec = document.ChildOrEmpty("spec");
         if (spec.Child("paramKind") is { } kind)
         {
             kind.RequireSyntax("apiVersion", ApiVersionProblem);

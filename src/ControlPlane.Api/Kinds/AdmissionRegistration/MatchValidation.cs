@@ -56,7 +56,7 @@ internal static class MatchValidation
         {
             foreach (var (index, text) in rule.Value.Texts(field).Index())
             {
-                if (text.Length == 0) rule.Required($"{field}[{index}]");
+                if (text.Length == 0) rule.Required((field, index));
             }
         }
 
@@ -81,8 +81,7 @@ internal static class MatchValidation
                 foreach (var wildcard in (ReadOnlySpan<string>)[$"{name}/*", $"*/{subresource}"])
                 {
                     if (!earlier.Contains(wildcard)) continue;
-                    rule.Invalid(
-                        $"resources[{index}]", resource, $"if '{wildcard}' is present, must not specify {resource}");
+                    rule.Invalid(("resources", index), $"if '{wildcard}' is present, must not specify {resource}");
                 }
             }
             else if (resource.Length > 0) lastPlain = resource;

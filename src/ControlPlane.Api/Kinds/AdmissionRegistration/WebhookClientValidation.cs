@@ -44,7 +44,7 @@ internal static class WebhookClientValidation
         var seen = new HashSet<string>(StringComparer.Ordinal);
         for (var i = 0; i < versions.Count; i++)
         {
-            if (!seen.Add(versions[i])) webhook.Invalid($"{field}[{i}]", versions[i], "duplicate version");
+            if (!seen.Add(versions[i])) webhook.Invalid((field, i), "duplicate version");
         }
 
         webhook.Syntax(field, ObjectNames.Dns1035LabelProblem);

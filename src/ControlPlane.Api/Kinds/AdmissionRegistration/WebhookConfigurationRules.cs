@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -27,11 +26,10 @@ internal sealed class WebhookConfigurationRules(bool isMutating) : KindRules(has
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("webhooks"), Cell.Age(document, now)];
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var configuration = ObjectCheck.Of(document, errors);
-        configuration.UniqueBy("webhooks", "name");
-        foreach (var webhook in configuration.Items("webhooks"))
+        document.UniqueBy("webhooks", "name");
+        foreach (var webhook in document.Items("webhooks"))
         {
             webhook.RequireSyntax("name", name => ObjectNames.Dns1123SubdomainProblem(name)
                 ?? (name.Count('.') < 2 ? "should be a domain with at least three segments separated by dots" : null));

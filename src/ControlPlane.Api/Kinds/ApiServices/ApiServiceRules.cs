@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.AdmissionRegistration;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
@@ -31,9 +30,9 @@ internal sealed class ApiServiceRules() : KindRules(hasStatus: true)
         });
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    internal override void CheckStatus(ObjectCheck document)
     {
-        foreach (var condition in ObjectCheck.Of(document, errors).ChildOrEmpty("status").Items("conditions"))
+        foreach (var condition in document.ChildOrEmpty("status").Items("conditions"))
         {
             if (condition.Require("status")) condition.OneOf("status", "True", "False", "Unknown");
         }
@@ -53,14 +52,13 @@ internal sealed class ApiServiceRules() : KindRules(hasStatus: true)
         ];
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var root = ObjectCheck.Of(document, errors);
-        var spec = root.ChildOrEmpty("spec");
+        var spec = document.ChildOrEmpty("spec");
         var (group, version) = (spec.Text("group"), spec.Text("version"));
         if (document.Text("metadata", "name") != $"{version}.{group}")
         {
-            root.ChildOrEmpty("metadata")
+            document.ChildOrEmpty("metadata")
                 .Invalid("name", $"must be `spec.version+\".\"+spec.group`: \"{version}.{group}\"");
         }
 

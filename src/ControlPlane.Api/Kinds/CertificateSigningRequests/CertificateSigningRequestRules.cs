@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -57,9 +56,9 @@ internal sealed class CertificateSigningRequestRules() : KindRules(hasStatus: tr
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        var spec = document.ChildOrEmpty("spec");
         spec.Require("request", "usages");
         spec.RequireSyntax("signerName", SignerNameError);
         spec.OneOf("usages", Usages);
@@ -70,10 +69,9 @@ internal sealed class CertificateSigningRequestRules() : KindRules(hasStatus: tr
         }
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        var status = ObjectCheck.Of(updated, errors).ChildOrEmpty("status");
+        var status = updated.ChildOrEmpty("status");
         status.UniqueBy("conditions", "type");
         foreach (var condition in status.Items("conditions"))
         {
@@ -82,12 +80,12 @@ internal sealed class CertificateSigningRequestRules() : KindRules(hasStatus: tr
             else condition.OneOf("status", "False", "True", "Unknown");
         }
 
-        if (Decisions.All(type => Has(updated, type)))
+        if (Decisions.All(type => Has(updated.Value, type)))
         {
             status.Invalid("conditions", "Denied", "Approved and Denied conditions are mutually exclusive");
         }
 
-        foreach (var type in FinalConditions.Where(type => Has(existing, type) && !Has(updated, type)))
+        foreach (var type in FinalConditions.Where(type => Has(existing, type) && !Has(updated.Value, type)))
         {
             status.Forbidden("conditions", $"updates may not remove a condition of type \"{type}\"");
         }

@@ -2,65 +2,64 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.ConfigMaps;
 
 internal sealed class ConfigMapRules : KindRules
 {
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        CheckClusterRanges(document, errors);
+        CheckClusterRanges(document);
         long sizeBytes = 0;
-        if (document.Object("data") is { } data)
+        if (document.Value.Object("data") is { } data)
         {
             foreach (var (key, value) in data)
             {
-                DataKeys.Check($"data[{key}]", key, errors);
-                if (document.Object("binaryData")?.ContainsKey(key) == true)
+                DataKeys.Check(document, "data", key);
+                if (document.Value.Object("binaryData")?.ContainsKey(key) == true)
                 {
-                    errors.Invalid($"data[{key}]", $"\"{key}\"", "duplicate of key present in binaryData");
+                    document.Invalid(("data", key), key, "duplicate of key present in binaryData");
                 }
 
                 sizeBytes += Encoding.UTF8.GetByteCount(value?.ToString() ?? "");
             }
         }
 
-        if (document.Object("binaryData") is { } binary)
+        if (document.Value.Object("binaryData") is { } binary)
         {
-            foreach (var (key, value) in binary)
+            foreach (var (key, _) in binary)
             {
-                DataKeys.Check($"binaryData[{key}]", key, errors);
-                sizeBytes += DataKeys.CheckBase64($"binaryData[{key}]", value, errors);
+                DataKeys.Check(document, "binaryData", key);
+                sizeBytes += DataKeys.CheckBase64(document, "binaryData", key);
             }
         }
 
         // kube-apiserver reports this error with the field path "[]".
-        if (sizeBytes > DataKeys.SizeMaxBytes) errors.TooLong("[]", DataKeys.SizeMaxBytes);
+        if (sizeBytes > DataKeys.SizeMaxBytes) document.TooLong(("", ""), DataKeys.SizeMaxBytes);
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
-        DataKeys.CheckImmutable(updated, existing, errors, "data", "binaryData");
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource) =>
+        DataKeys.CheckImmutable(updated, existing, "data", "binaryData");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("data") + document.Count("binaryData"), Cell.Age(document, now)];
 
     // Servers and agents read this particular ConfigMap, so it must stay parsable.
-    private static void CheckClusterRanges(JsonObject document, FieldErrors errors)
+    private static void CheckClusterRanges(ObjectCheck document)
     {
         if (document.Text("metadata", "name") != ClusterRanges.ConfigMapName
             || document.Text("metadata", "namespace") != ClusterRanges.ConfigMapNamespace) return;
         try
         {
-            _ = ClusterRanges.Read(document.Object("data"));
+            _ = ClusterRanges.Read(document.Value.Object("data"));
         }
         catch (FormatException wrong)
         {
-            errors.Forbidden("data", wrong.Message);
+            document.Forbidden("data", wrong.Message);
         }
     }
 }

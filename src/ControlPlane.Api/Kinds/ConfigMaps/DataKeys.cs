@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.ConfigMaps;
 
@@ -24,30 +24,29 @@ internal static class DataKeys
                 + " 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
     }
 
-    public static void Check(string field, string key, FieldErrors errors)
+    public static void Check(ObjectCheck document, string field, string key)
     {
-        if (Problem(key) is { } problem) errors.Invalid(field, $"\"{key}\"", problem);
+        if (Problem(key) is { } problem) document.Invalid((field, key), key, problem);
     }
 
     /// <returns>The decoded size in bytes, or 0 if the value is not base64.</returns>
-    public static int CheckBase64(string field, JsonNode? value, FieldErrors errors)
+    public static int CheckBase64(ObjectCheck document, string field, string key)
     {
-        var text = value?.ToString() ?? "";
+        var text = document.Value.At(field, key)?.ToString() ?? "";
         if (Base64.IsValid(text, out var decodedLength)) return decodedLength;
-        errors.Invalid(field, "\"…\"",
+        document.Invalid((field, key), "…",
             "must be base64; put plain text under `stringData` of a Secret or `data` of a ConfigMap instead");
         return 0;
     }
 
-    public static void CheckImmutable(
-        JsonObject updated, JsonObject existing, FieldErrors errors, params ReadOnlySpan<string> fields)
+    public static void CheckImmutable(ObjectCheck updated, JsonObject existing, params ReadOnlySpan<string> fields)
     {
         if (existing.Flag("immutable") != true) return;
         const string Detail = "field is immutable when `immutable` is set";
-        if (updated.Flag("immutable") != true) errors.Forbidden("immutable", Detail);
+        if (updated.Value.Flag("immutable") != true) updated.Forbidden("immutable", Detail);
         foreach (var field in fields)
         {
-            if (!JsonNode.DeepEquals(updated[field], existing[field])) errors.Forbidden(field, Detail);
+            if (!JsonNode.DeepEquals(updated.Value[field], existing[field])) updated.Forbidden(field, Detail);
         }
     }
 }

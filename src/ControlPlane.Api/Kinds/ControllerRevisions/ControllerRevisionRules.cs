@@ -1,25 +1,24 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.ControllerRevisions;
 
 internal sealed class ControllerRevisionRules : KindRules
 {
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (!document.Has("data")) errors.Required("data", "data is mandatory");
-        Checks.NotNegative(document, "revision", "", errors);
+        if (!document.Has("data")) document.Required("data", "data is mandatory");
+        document.NotNegative("revision");
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        if (JsonNode.DeepEquals(updated["data"], existing["data"])) return;
-        errors.Invalid("data", "the changed data", "field is immutable");
+        if (JsonNode.DeepEquals(updated.Value["data"], existing["data"])) return;
+        updated.InvalidAs("data", "the changed data", "field is immutable");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)

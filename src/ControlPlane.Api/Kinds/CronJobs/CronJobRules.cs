@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.CronJobs;
@@ -24,29 +24,29 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         spec.Default("failedJobsHistoryLimit", 1);
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
         var name = document.Text("metadata", "name");
         if (name.Length > NameLengthMax)
         {
-            errors.Invalid("metadata.name", $"\"{name}\"", $"must be no more than {NameLengthMax} characters");
+            document.ChildOrEmpty("metadata").Invalid("name", $"must be no more than {NameLengthMax} characters");
         }
-        var spec = document.Object("spec") ?? [];
-        CheckSchedule(spec, errors);
-        CheckScheduleOptions(document, errors);
-        if (!spec.TryGetText(out _, "concurrencyPolicy")) errors.Required("spec.concurrencyPolicy");
-        Checks.NotNegative(spec, "successfulJobsHistoryLimit", "spec", errors);
-        Checks.NotNegative(spec, "failedJobsHistoryLimit", "spec", errors);
-        CheckTemplate(spec, errors);
+        var spec = document.ChildOrEmpty("spec");
+        CheckSchedule(spec);
+        CheckScheduleOptions(document);
+        spec.Require("concurrencyPolicy");
+        spec.NotNegative("successfulJobsHistoryLimit", "failedJobsHistoryLimit");
+        JobSpecValidation.ValidateTemplate(spec.ChildOrEmpty("jobTemplate", "spec"));
     }
 
     /// <summary>Validates the fields and annotations that Workflows share with CronJobs.</summary>
-    internal static void CheckScheduleOptions(JsonObject document, FieldErrors errors)
+    internal static void CheckScheduleOptions(ObjectCheck document)
     {
-        CheckTimeZone(document.Object("spec") ?? [], errors);
-        Checks.NotNegative(document["spec"], "startingDeadlineSeconds", "spec", errors);
-        CheckAnnotation(document, CronClock.ClockChangesAnnotation, errors, CronClock.Once);
-        CheckAnnotation(document, CronClock.MissedRunsAnnotation, errors, [.. Enum.GetNames<MissedRuns>()]);
+        var spec = document.ChildOrEmpty("spec");
+        CheckTimeZone(spec);
+        spec.NotNegative("startingDeadlineSeconds");
+        CheckAnnotation(document, CronClock.ClockChangesAnnotation, CronClock.Once);
+        CheckAnnotation(document, CronClock.MissedRunsAnnotation, [.. Enum.GetNames<MissedRuns>()]);
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -84,47 +84,28 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         return new CronClock(schedule, zone, changes, anchor).Preview(now);
     }
 
-    private static void CheckAnnotation(JsonObject document, string name, FieldErrors errors, params string[] values)
+    private static void CheckAnnotation(ObjectCheck document, string name, params string[] values)
     {
-        if (document.TextOrNull("metadata", "annotations", name) is not { } value || values.Contains(value)) return;
-        errors.NotSupported($"metadata.annotations[{name}]", value, values);
+        var metadata = document.ChildOrEmpty("metadata");
+        if (metadata.Value.TextOrNull("annotations", name) is not { } value || values.Contains(value)) return;
+        metadata.NotSupported(("annotations", name), value, values);
     }
 
-    private static void CheckSchedule(JsonObject spec, FieldErrors errors)
+    private static void CheckSchedule(ObjectCheck spec)
     {
-        if (!spec.TryGetText(out var schedule, "schedule")) errors.Required("spec.schedule");
-        else if (!CronSchedule.TryParse(schedule, out _, out var problem))
-        {
-            errors.Invalid("spec.schedule", Fields.Show(spec["schedule"]), problem);
-        }
+        if (!spec.Value.TryGetText(out var schedule, "schedule")) spec.Required("schedule");
+        else if (!CronSchedule.TryParse(schedule, out _, out var problem)) spec.Invalid("schedule", problem);
     }
 
-    private static void CheckTimeZone(JsonObject spec, FieldErrors errors)
+    private static void CheckTimeZone(ObjectCheck spec)
     {
-        if (spec.TextOrNull("timeZone") is not { } name) return;
-        if (name.Length == 0)
-        {
-            errors.Invalid("spec.timeZone", "\"\"", "timeZone must be nil or non-empty string");
-        }
+        if (spec.Value.TextOrNull("timeZone") is not { } name) return;
+        if (name.Length == 0) spec.Invalid("timeZone", "timeZone must be nil or non-empty string");
         else if (name.Equals("Local", StringComparison.OrdinalIgnoreCase))
         {
-            errors.Invalid("spec.timeZone", $"\"{name}\"",
+            spec.Invalid("timeZone",
                 "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones");
         }
-        else if (!TimeZones.TryFind(name, out _))
-        {
-            errors.Invalid("spec.timeZone", $"\"{name}\"", $"unknown time zone {name}");
-        }
-    }
-
-    private static void CheckTemplate(JsonObject spec, FieldErrors errors)
-    {
-        if (spec.Object("jobTemplate", "spec") is not { } job)
-        {
-            errors.Required("spec.jobTemplate.spec.template.spec.containers");
-            return;
-        }
-
-        JobSpecValidation.ValidateTemplate(job, "spec.jobTemplate.spec", errors);
+        else if (!TimeZones.TryFind(name, out _)) spec.Invalid("timeZone", $"unknown time zone {name}");
     }
 }

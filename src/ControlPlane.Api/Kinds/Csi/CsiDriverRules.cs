@@ -40,7 +40,7 @@ internal sealed class CsiDriverRules() : StoredKindRules(CsiWarning.Text)
         ];
     }
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
         spec.OneOf("fsGroupPolicy", "File", "None", "ReadWriteOnceWithFSType");

@@ -12,7 +12,7 @@ internal sealed class CsiNodeRules() : StoredKindRules(CsiWarning.Text)
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("spec", "drivers"), Cell.Age(document, now)];
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
         spec.UniqueBy("drivers", "name");

@@ -14,7 +14,7 @@ internal sealed class CsiStorageCapacityRules() : StoredKindRules(CsiWarning.Tex
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("metadata", "creationTimestamp")];
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         document.RequireSyntax("storageClassName", ObjectNames.Dns1123SubdomainProblem);
         if (document.Amount("capacity") is { IsNegative: true })

@@ -25,7 +25,7 @@ internal sealed class VolumeAttachmentRules() : StoredKindRules(CsiWarning.Text,
         Cell.Age(document, now),
     ];
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
         spec.RequireSyntax("attacher", ObjectNames.DriverNameProblem);

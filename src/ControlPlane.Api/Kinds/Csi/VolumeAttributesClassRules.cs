@@ -12,7 +12,7 @@ internal sealed class VolumeAttributesClassRules() : StoredKindRules(CsiWarning.
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("driverName"), Cell.Age(document, now)];
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         document.RequireSyntax("driverName", name => ObjectNames.QualifiedNameProblem(name.ToLowerInvariant()));
         document.Require("parameters");

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.AdmissionRegistration;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
@@ -32,56 +31,47 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         if (spec.Flag("preserveUnknownFields") == false) spec.Remove("preserveUnknownFields");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    // No type rule applies inside a definition, and its schemas can be large.
+    internal override void CheckWithTypes(ObjectCheck document) => Check(document);
+
+    internal override void Check(ObjectCheck document)
     {
-        var spec = document.Object("spec") ?? [];
+        var spec = document.ChildOrEmpty("spec");
         var (group, plural) = (spec.Text("group"), spec.Text("names", "plural"));
         if (document.Text("metadata", "name") is var name && name != $"{plural}.{group}")
         {
-            errors.Invalid("metadata.name", $"\"{name}\"",
+            document.ChildOrEmpty("metadata").Invalid("name", name,
                 $"must be spec.names.plural+\".\"+spec.group, which is \"{plural}.{group}\"");
         }
 
-        ValidateGroup(document, group, errors);
-        ValidateNames(spec.Object("names") ?? [], errors);
-        Checks.OneOf(spec, "scope", "spec", errors, "Cluster", "Namespaced");
-        if (spec.Flag("preserveUnknownFields") == true)
+        ValidateGroup(document, group);
+        ValidateNames(spec.ChildOrEmpty("names"));
+        spec.OneOf("scope", "Cluster", "Namespaced");
+        if (spec.IsTrue("preserveUnknownFields"))
         {
-            errors.Invalid("spec.preserveUnknownFields", "true", "must be false; mark free-form parts of the schema"
+            spec.Invalid("preserveUnknownFields", "must be false; mark free-form parts of the schema"
             + " with x-kubernetes-preserve-unknown-fields: true");
         }
 
-        ValidateConversion(ObjectCheck.Of(document, errors).ChildOrEmpty("spec").ChildOrEmpty("conversion"));
-        new VersionChecks(errors).Check([.. spec.Items("versions")]);
+        ValidateConversion(spec.ChildOrEmpty("conversion"));
+        new VersionChecks().Check(spec);
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        Immutable("group");
-        Immutable("names", "plural");
+        var (spec, before) = (updated.ChildOrEmpty("spec"), existing["spec"]);
+        var names = spec.ChildOrEmpty("names");
+        spec.Immutable(before, "group");
+        names.Immutable(before.At("names"), "plural");
         if (DefinitionConditions.IsTrue(existing, "Established"))
         {
-            Immutable("scope");
-            Immutable("names", "kind");
+            spec.Immutable(before, "scope");
+            names.Immutable(before.At("names"), "kind");
         }
 
-        var versions = updated.Items("spec", "versions").Select(version => version.Text("name")).ToHashSet();
-        var stored = updated.Texts("status", "storedVersions");
-        for (var i = 0; i < stored.Count; i++)
-        {
-            if (!versions.Contains(stored[i]))
-            {
-                errors.Invalid($"status.storedVersions[{i}]", $"\"{stored[i]}\"", "must appear in spec.versions");
-            }
-        }
-
-        void Immutable(params string[] path)
-        {
-            var value = updated["spec"].At(path);
-            if (JsonNode.DeepEquals(value, existing["spec"].At(path))) return;
-            errors.Invalid($"spec.{string.Join('.', path)}", Fields.Show(value), "field is immutable");
-        }
+        var versions = spec.Items("versions").Select(version => version.Text("name")).ToHashSet();
+        updated.Child("status")
+            ?.Syntax("storedVersions", stored => versions.Contains(stored) ? null : "must appear in spec.versions");
     }
 
     public override void MarkDeleted(JsonObject document, long graceSeconds)
@@ -115,52 +105,40 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         WebhookClientValidation.ReviewVersions(webhook, "conversionReviewVersions");
     }
 
-    private static void ValidateGroup(JsonObject document, string group, FieldErrors errors)
+    private static void ValidateGroup(ObjectCheck document, string group)
     {
-        if (group.Length == 0) errors.Required("spec.group");
-        else if (ObjectNames.Dns1123SubdomainProblem(group) is { } problem)
-        {
-            errors.Invalid("spec.group", $"\"{group}\"", problem);
-        }
-        else if (!group.Contains('.'))
-        {
-            errors.Invalid("spec.group", $"\"{group}\"", "should be a domain with at least one dot");
-        }
+        var spec = document.ChildOrEmpty("spec");
+        if (group.Length == 0) spec.Required("group");
+        else if (ObjectNames.Dns1123SubdomainProblem(group) is { } problem) spec.Invalid("group", problem);
+        else if (!group.Contains('.')) spec.Invalid("group", "should be a domain with at least one dot");
         else if (ResourceFacts.HasGroup(group))
         {
-            errors.Invalid("spec.group", $"\"{group}\"",
+            spec.Invalid("group",
                 "this group is reserved for built-in kinds; use a group of your own, such as \"example.dev\"");
         }
         else if ((group.EndsWith(".k8s.io") || group.EndsWith(".kubernetes.io"))
             && document.Text("metadata", "annotations", Approval).Length == 0)
         {
-            errors.Required($"metadata.annotations[{Approval}]", "protected groups must have approval annotation"
+            document.ChildOrEmpty("metadata").Required(("annotations", Approval),
+                "protected groups must have approval annotation"
                 + $" \"{Approval}\", see https://github.com/kubernetes/enhancements/pull/1111");
         }
     }
 
-    private static void ValidateNames(JsonObject names, FieldErrors errors)
+    private static void ValidateNames(ObjectCheck names)
     {
         foreach (var field in (ReadOnlySpan<string>)["plural", "singular", "kind", "listKind"])
         {
-            if (names.Text(field) is not { Length: > 0 } name) continue;
-            CheckName($"spec.names.{field}", name, name.ToLowerInvariant());
+            if (names.Text(field).Length == 0) continue;
+            names.Syntax(field, name => ObjectNames.Dns1035LabelProblem(name.ToLowerInvariant()));
         }
 
         if (names.Text("kind") is { Length: > 0 } kind && kind == names.Text("listKind"))
         {
-            errors.Invalid("spec.names.listKind", $"\"{kind}\"", "kind and listKind may not be the same");
+            names.Invalid("listKind", "kind and listKind may not be the same");
         }
 
-        foreach (var list in (ReadOnlySpan<string>)["shortNames", "categories"])
-        {
-            var words = names.Texts(list);
-            for (var i = 0; i < words.Count; i++) CheckName($"spec.names.{list}[{i}]", words[i], words[i]);
-        }
-
-        void CheckName(string field, string name, string label)
-        {
-            if (ObjectNames.Dns1035LabelProblem(label) is { } problem) errors.Invalid(field, $"\"{name}\"", problem);
-        }
+        names.Syntax("shortNames", ObjectNames.Dns1035LabelProblem);
+        names.Syntax("categories", ObjectNames.Dns1035LabelProblem);
     }
 }

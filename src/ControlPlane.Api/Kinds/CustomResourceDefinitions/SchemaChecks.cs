@@ -1,8 +1,7 @@
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patterns;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
@@ -10,7 +9,7 @@ namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 /// Checks that a schema is structural: every value has a type, so that fields can be pruned and defaulted.
 /// </summary>
 /// <param name="budget">Shared by the patterns and defaults of all versions of a definition.</param>
-internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
+internal sealed class SchemaChecks(Budget budget)
 {
     private static readonly string[] Types = ["array", "boolean", "integer", "number", "object", "string"];
 
@@ -18,140 +17,131 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
         ["$ref", "patternProperties", "definitions", "dependencies", "additionalItems", "id"];
 
     /// <param name="schema">The root schema.</param>
-    /// <param name="path">The schema's path in the definition.</param>
-    public void Check(JsonObject schema, string path)
+    public void Check(ObjectCheck schema)
     {
-        Check(schema, path, "must not be empty at the root");
-        if (schema.Text("type") is { Length: > 0 } type and not "object")
+        Check(schema, "must not be empty at the root");
+        if (schema.Text("type") is { Length: > 0 } and not "object")
         {
-            errors.Invalid($"{path}.type", $"\"{type}\"", "must be object at the root");
+            schema.Invalid("type", "must be object at the root");
         }
 
         // CEL rules depend on the types, so compile them only if the schema is valid.
-        if (!errors.Any) new RuleReader(errors, isStrict: true).Read(schema, path);
+        if (!schema.HasErrors) RuleReader.Check(schema);
     }
 
-    private void Check(JsonObject schema, string path, string withoutType)
+    private void Check(ObjectCheck schema, string withoutType)
     {
         foreach (var name in Unsupported)
         {
-            if (schema.Has(name)) errors.Forbidden($"{path}.{name}", $"{name} is not supported");
+            if (schema.Has(name)) schema.Forbidden(name, $"{name} is not supported");
         }
 
-        if (schema.Flag("uniqueItems") == true)
+        if (schema.IsTrue("uniqueItems"))
         {
-            errors.Forbidden($"{path}.uniqueItems", "uniqueItems cannot be set to true since the runtime complexity"
+            schema.Forbidden("uniqueItems", "uniqueItems cannot be set to true since the runtime complexity"
                 + " becomes quadratic; use x-kubernetes-list-type: set");
         }
 
-        if (schema.Flag("x-kubernetes-preserve-unknown-fields") == false)
+        if (schema.Value.Flag("x-kubernetes-preserve-unknown-fields") == false)
         {
-            errors.Invalid($"{path}.x-kubernetes-preserve-unknown-fields", "false", "must be true or undefined");
+            schema.Invalid("x-kubernetes-preserve-unknown-fields", "must be true or undefined");
         }
 
-        CheckFields(schema, path);
-        if (schema.Object("additionalProperties") is { } others)
+        CheckFields(schema);
+        if (schema.Child("additionalProperties") is { } others)
         {
-            Check(others, $"{path}.additionalProperties", "must not be empty for specified object fields");
+            Check(others, "must not be empty for specified object fields");
         }
 
-        CheckItems(schema, path);
-        CheckType(schema, path, withoutType);
-        CheckPatterns(schema, path, isAlternative: false);
-        if (schema.At("default") is not { } value || budget.IsExhausted) return;
-        var structure = StructuralSchema.Of(schema);
-        new StructuralValidation(errors, $"{path}.default", budget).Check(value, structure);
+        CheckItems(schema);
+        CheckType(schema, withoutType);
+        CheckPatterns(schema, isAlternative: false);
+        if (schema.Value.At("default") is not { } value || budget.IsExhausted) return;
+        var structure = StructuralSchema.Of(schema.Value);
+        StructuralValidation.CheckField(schema, "default", structure, budget);
         var pruning = new StructuralPruning();
         pruning.Prune(value.DeepClone(), structure);
         if (pruning.Unknown is [var unknown, ..])
         {
-            errors.Invalid($"{path}.default", Fields.Show(value), $"must not have unknown fields: {unknown.Path}");
+            schema.Invalid("default", value, $"must not have unknown fields: {unknown.Path}");
         }
     }
 
     // Check already recurses into properties and items, but not into allOf, anyOf, oneOf or not.
-    private void CheckPatterns(JsonObject schema, string path, bool isAlternative)
+    private void CheckPatterns(ObjectCheck schema, bool isAlternative)
     {
         if (schema.Text("pattern") is { Length: > 0 } text && !budget.IsExhausted)
         {
             if (Pattern.Parse(text, out var problem) is not { } pattern)
             {
-                errors.Invalid($"{path}.pattern", Fields.Show(text),
-                    $"must be a valid regular expression in RE2's syntax, but isn't: {problem}");
+                schema.Invalid("pattern", $"must be a valid regular expression in RE2's syntax, but isn't: {problem}");
             }
             else if (!budget.Spend(2L * pattern.Size))
             {
-                errors.Forbidden($"{path}.pattern", "the patterns of this definition are too large together; replace"
+                schema.Forbidden("pattern", "the patterns of this definition are too large together; replace"
                     + " counted repetitions such as {1,1000} with maxLength");
             }
         }
 
         foreach (var keyword in (ReadOnlySpan<string>)["allOf", "anyOf", "oneOf"])
         {
-            foreach (var (i, inner) in schema.Items(keyword).Index()) Inner(inner, $"{keyword}[{i}]");
+            foreach (var inner in schema.Items(keyword)) Inner(inner);
         }
 
-        Inner(schema["not"], "not");
+        Inner(schema.Child("not"));
         if (!isAlternative) return;
-        Inner(schema["items"], "items");
-        foreach (var (name, field) in schema.Object("properties") ?? []) Inner(field, $"properties[{name}]");
+        Inner(schema.Child("items"));
+        foreach (var field in schema.Entries("properties")) Inner(field);
 
-        void Inner(JsonNode? node, string step)
+        void Inner(ObjectCheck? inner)
         {
-            if (node is JsonObject inner) CheckPatterns(inner, $"{path}.{step}", isAlternative: true);
+            if (inner is not null) CheckPatterns(inner, isAlternative: true);
         }
     }
 
-    private void CheckFields(JsonObject schema, string path)
+    private void CheckFields(ObjectCheck schema)
     {
-        if (schema.Object("properties") is not { } properties) return;
-        if (schema.At("additionalProperties") is not null && schema.Flag("additionalProperties") != true)
+        if (schema.Value.Object("properties") is null) return;
+        if (schema.Value.At("additionalProperties") is not null && schema.Value.Flag("additionalProperties") != true)
         {
-            errors.Forbidden(
-                $"{path}.additionalProperties", "additionalProperties and properties are mutual exclusive");
+            schema.Forbidden("additionalProperties", "additionalProperties and properties are mutual exclusive");
         }
 
-        foreach (var (name, field) in properties)
+        foreach (var field in schema.Entries("properties"))
         {
-            Check(field as JsonObject ?? [], $"{path}.properties[{name}]",
-                "must not be empty for specified object fields");
+            Check(field, "must not be empty for specified object fields");
         }
     }
 
-    private void CheckItems(JsonObject schema, string path)
+    private void CheckItems(ObjectCheck schema)
     {
         if (schema.Text("type") != "array") return;
-        if (schema.Object("items") is not { } items)
+        if (schema.Child("items") is not { } items)
         {
-            errors.Required($"{path}.items", "must be specified");
+            schema.Required("items", "must be specified");
             return;
         }
 
-        Check(items, $"{path}.items", "must not be empty for specified array items");
+        Check(items, "must not be empty for specified array items");
         if (schema.Text("x-kubernetes-list-type") != "map") return;
-        var keys = schema.Texts("x-kubernetes-list-map-keys");
+        var keys = schema.Value.Texts("x-kubernetes-list-map-keys");
         if (keys.Count == 0)
         {
-            errors.Required($"{path}.x-kubernetes-list-map-keys",
-                "must not be empty if x-kubernetes-list-type is map");
+            schema.Required("x-kubernetes-list-map-keys", "must not be empty if x-kubernetes-list-type is map");
         }
 
         for (var i = 0; i < keys.Count; i++)
         {
-            if (items.At("properties", keys[i]) is not null) continue;
-            errors.Invalid($"{path}.x-kubernetes-list-map-keys[{i}]", $"\"{keys[i]}\"",
-                "entries must all be names of item properties");
+            if (items.Value.At("properties", keys[i]) is not null) continue;
+            schema.Invalid(("x-kubernetes-list-map-keys", i), "entries must all be names of item properties");
         }
     }
 
-    private void CheckType(JsonObject schema, string path, string withoutType)
+    private static void CheckType(ObjectCheck schema, string withoutType)
     {
-        var isFree = schema.Flag("x-kubernetes-int-or-string") == true
-            || schema.Flag("x-kubernetes-preserve-unknown-fields") == true;
-        if (schema.Text("type") is not { Length: > 0 } type)
-        {
-            if (!isFree) errors.Required($"{path}.type", withoutType);
-        }
-        else if (!Types.Contains(type)) errors.NotSupported($"{path}.type", type, Types);
+        var isFree = schema.IsTrue("x-kubernetes-int-or-string")
+            || schema.IsTrue("x-kubernetes-preserve-unknown-fields");
+        if (schema.Text("type").Length > 0) schema.OneOf("type", Types);
+        else if (!isFree) schema.Required("type", withoutType);
     }
 }

@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.DaemonSets;
@@ -52,32 +52,26 @@ internal sealed class DaemonSetRules() : PodSetRules("DaemonSet", hasReplicas: f
             .ObjectOrNew("annotations")[TemplateGeneration] = now.ToString(CultureInfo.InvariantCulture);
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        base.ValidateKind(document, errors);
-        var spec = document.Object("spec") ?? [];
-        Checks.NotNegative(spec, "revisionHistoryLimit", "spec", errors);
-        var strategy = spec.Object("updateStrategy") ?? [];
-        if (strategy.Object("rollingUpdate") is not { } limits) return;
-        const string path = "spec.updateStrategy.rollingUpdate";
-        var unavailable = Checks.CountOrPercentage(limits, "maxUnavailable", path, errors);
-        var surge = Checks.CountOrPercentage(limits, "maxSurge", path, errors);
+        base.Check(document);
+        var spec = document.ChildOrEmpty("spec");
+        spec.NotNegative("revisionHistoryLimit");
+        var strategy = spec.ChildOrEmpty("updateStrategy");
+        if (strategy.Child("rollingUpdate") is not { } limits) return;
+        var unavailable = limits.CountOrPercentage("maxUnavailable");
+        var surge = limits.CountOrPercentage("maxSurge");
         foreach (var (field, value) in (ReadOnlySpan<(string, long?)>)
             [("maxUnavailable", unavailable), ("maxSurge", surge)])
         {
             if (!(value > 100) || limits.Text(field).Length == 0) continue;
-            errors.Invalid($"{path}.{field}", Fields.Show(limits[field]), "must not be greater than 100%");
+            limits.Invalid(field, "must not be greater than 100%");
         }
 
-        if (unavailable == 0 && surge == 0)
-        {
-            errors.Required($"{path}.maxUnavailable", "cannot be 0 when `maxSurge` is 0");
-        }
-
+        if (unavailable == 0 && surge == 0) limits.Required("maxUnavailable", "cannot be 0 when `maxSurge` is 0");
         if (unavailable > 0 && surge > 0)
         {
-            errors.Invalid($"{path}.maxSurge",
-                Fields.Show(limits["maxSurge"]), "may not be set when `maxUnavailable` is non-zero");
+            limits.Invalid("maxSurge", "may not be set when `maxUnavailable` is non-zero");
         }
     }
 

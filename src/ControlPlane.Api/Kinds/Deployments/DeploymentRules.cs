@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Deployments;
@@ -28,18 +28,17 @@ internal sealed class DeploymentRules() : PodSetRules("Deployment")
         limits.Default("maxSurge", "25%");
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        base.ValidateKind(document, errors);
-        var spec = document.Object("spec") ?? [];
-        Checks.NotNegative(spec, "revisionHistoryLimit", "spec", errors);
-        Checks.NotNegative(spec, "progressDeadlineSeconds", "spec", errors);
+        base.Check(document);
+        var spec = document.ChildOrEmpty("spec");
+        spec.NotNegative("revisionHistoryLimit", "progressDeadlineSeconds");
         if (spec.Number("progressDeadlineSeconds") is { } deadline && deadline <= (spec.Number("minReadySeconds") ?? 0))
         {
-            errors.Invalid("spec.progressDeadlineSeconds", $"{deadline}", "must be greater than minReadySeconds");
+            spec.Invalid("progressDeadlineSeconds", "must be greater than minReadySeconds");
         }
 
-        ValidateStrategy(spec.Object("strategy") ?? [], errors);
+        ValidateStrategy(spec.ChildOrEmpty("strategy"));
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -55,28 +54,22 @@ internal sealed class DeploymentRules() : PodSetRules("Deployment")
         ];
     }
 
-    private static void ValidateStrategy(JsonObject strategy, FieldErrors errors)
+    private static void ValidateStrategy(ObjectCheck strategy)
     {
-        var limits = strategy.Object("rollingUpdate");
+        var limits = strategy.Child("rollingUpdate");
         if (strategy.Text("type") == "Recreate" && limits is not null)
         {
-            errors.Forbidden("spec.strategy.rollingUpdate", "may not be specified when strategy `type` is 'Recreate'");
+            limits.Forbidden("", "may not be specified when strategy `type` is 'Recreate'");
             return;
         }
 
         if (limits is null) return;
-        var unavailable = Checks.CountOrPercentage(limits, "maxUnavailable", "spec.strategy.rollingUpdate", errors);
-        var surge = Checks.CountOrPercentage(limits, "maxSurge", "spec.strategy.rollingUpdate", errors);
-        if (unavailable == 0 && surge == 0)
-        {
-            errors.Invalid("spec.strategy.rollingUpdate.maxUnavailable", Fields.Show(limits["maxUnavailable"]),
-                "may not be 0 when `maxSurge` is 0");
-        }
-
+        var unavailable = limits.CountOrPercentage("maxUnavailable");
+        var surge = limits.CountOrPercentage("maxSurge");
+        if (unavailable == 0 && surge == 0) limits.Invalid("maxUnavailable", "may not be 0 when `maxSurge` is 0");
         if (unavailable > 100 && limits.Text("maxUnavailable").Length > 0)
         {
-            errors.Invalid("spec.strategy.rollingUpdate.maxUnavailable", Fields.Show(limits["maxUnavailable"]),
-                "must not be greater than 100%");
+            limits.Invalid("maxUnavailable", "must not be greater than 100%");
         }
     }
 }

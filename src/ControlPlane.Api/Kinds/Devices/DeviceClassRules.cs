@@ -5,7 +5,7 @@ namespace ControlPlane.Api.Kinds.Devices;
 
 internal sealed class DeviceClassRules() : StoredKindRules(DeviceValidation.Warning, hasGeneration: true)
 {
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         document.Child("spec")?.AtMost("selectors", 32);
         document.Child("spec")?.AtMost("config", 32);

@@ -9,7 +9,7 @@ internal sealed class ResourceClaimTemplateRules() : StoredKindRules(DeviceValid
 {
     public override void Default(JsonObject document) => DeviceValidation.DefaultClaim(document.At("spec", "spec"));
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         var metadata = document.ChildOrEmpty("spec").ChildOrEmpty("metadata");
         metadata.Labels("labels");

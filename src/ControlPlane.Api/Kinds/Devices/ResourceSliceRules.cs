@@ -20,7 +20,7 @@ internal sealed class ResourceSliceRules() : StoredKindRules(DeviceValidation.Wa
         Cell.Age(document, now),
     ];
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
         spec.RequireSyntax("driver", ObjectNames.DriverNameProblem);

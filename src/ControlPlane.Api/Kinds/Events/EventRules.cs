@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -44,15 +43,12 @@ internal sealed class EventRules : KindRules
         return base.SelectableField(document, path);
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors) =>
-        EventValidation.Validate(ObjectCheck.Of(document, errors));
+    internal override void Check(ObjectCheck document) => EventValidation.Validate(document);
 
-    public override void ValidateCreate(JsonObject document, FieldErrors errors) =>
-        EventValidation.ValidateCreate(ObjectCheck.Of(document, errors));
+    internal override void CheckCreate(ObjectCheck document) => EventValidation.ValidateCreate(document);
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
-        EventValidation.ValidateUpdate(ObjectCheck.Of(updated, errors), existing);
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource) =>
+        EventValidation.ValidateUpdate(updated, existing);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {

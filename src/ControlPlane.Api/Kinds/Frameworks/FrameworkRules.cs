@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -19,27 +18,26 @@ internal sealed class FrameworkRules() : KindRules(hasStatus: true, hasGeneratio
 
     public override void Default(JsonObject document) => document.ObjectOrNew("spec").Default("tasks", 1);
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (document.Text("metadata", "name").Length > NameLengthMax) errors.TooLong("metadata.name", NameLengthMax);
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        document.Child("metadata")?.AtMost("name", NameLengthMax);
+        var spec = document.ChildOrEmpty("spec");
         spec.NotNegative("tasks");
         spec.Between("hostPorts", 0, DynamicPorts.PerPodMax);
         spec.Labels("nodeSelector");
         spec.NotNegativeAmounts("resources");
-        var count = spec.Count("resources");
-        if (count > ResourcesMax) errors.TooMany("spec.resources", count, ResourcesMax);
-        if (count == 0)
+        spec.AtMost("resources", ResourcesMax);
+        if (spec.Count("resources") == 0)
         {
             spec.Required("resources", "set the size of a task, or the smallest useful offer, such as cpu: 100m");
         }
 
-        foreach (var (name, value) in spec.Value.Object("resources") ?? [])
+        foreach (var (name, _) in spec.Value.Object("resources") ?? [])
         {
             var problem = name == Pod.GpuPartResource ? "offers contain only whole GPUs; use nvidia.com/gpu"
                 : name.Contains('/') && spec.Amount("resources", name)?.MilliValue % 1000 > 0 ? "must be an integer"
                 : ValueSyntax.ContainerResourceName(name);
-            if (problem is not null) errors.Invalid($"spec.resources[{name}]", Fields.Show(value), problem);
+            if (problem is not null) spec.Invalid(("resources", name), problem);
         }
     }
 

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Frameworks;
 
@@ -22,7 +23,7 @@ public sealed record OfferResponse(IReadOnlyList<JsonObject> Pods, int? RefuseSe
     /// <exception cref="ApiException">422 if the body is invalid.</exception>
     public static OfferResponse Parse(JsonObject document, string offer)
     {
-        var errors = new FieldErrors();
+        var check = ObjectCheck.Of(document);
         foreach (var (field, value) in document)
         {
             var problem = (field, value) switch
@@ -34,12 +35,12 @@ public sealed record OfferResponse(IReadOnlyList<JsonObject> Pods, int? RefuseSe
                     : $"must be an integer between 0 and {RefuseSecondsMax}",
                 _ => "unknown field; use pods or refuseSeconds",
             };
-            if (problem is not null) errors.Invalid(field, Fields.Show(value), problem);
+            if (problem is not null) check.Invalid(field, value, problem);
         }
 
-        if (document.Count("pods") > Offer.PodsMax) errors.TooMany("pods", document.Count("pods"), Offer.PodsMax);
-        return errors.Any ? throw ApiErrors.Invalid(Kind, offer, errors)
-            : new([.. document.Items("pods")], (int?)document.Number("refuseSeconds"));
+        if (document.Count("pods") > Offer.PodsMax) check.AtMost("pods", Offer.PodsMax);
+        check.ThrowIfInvalid(Kind, offer);
+        return new([.. document.Items("pods")], (int?)document.Number("refuseSeconds"));
     }
 
     public JsonObject ToDocument() => new()

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -44,14 +43,14 @@ internal sealed class AutoscalerV1Rules() : KindRules(hasStatus: true)
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (ToV2(document, errors) is { } v2) V2Rules.Validate(v2, errors);
+        if (ToV2(document) is { } v2) V2Rules.Check(v2);
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    internal override void CheckStatus(ObjectCheck document)
     {
-        if (ToV2(document, errors) is { } v2) V2Rules.ValidateStatus(v2, errors);
+        if (ToV2(document) is { } v2) V2Rules.CheckStatus(v2);
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
@@ -60,20 +59,19 @@ internal sealed class AutoscalerV1Rules() : KindRules(hasStatus: true)
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         V2Rules.Cells(FirstAutoscalerVersion.ToSecond(document), now);
 
-    private static JsonObject? ToV2(JsonObject document, FieldErrors errors)
+    private static ObjectCheck? ToV2(ObjectCheck document)
     {
-        if (FirstAutoscalerVersion.FindMalformedAnnotation(document) is { } broken)
+        if (FirstAutoscalerVersion.FindMalformedAnnotation(document.Value) is { } broken)
         {
-            errors.Invalid($"metadata.annotations[{broken}]",
-                Fields.Show(document.At("metadata", "annotations", broken)),
+            document.ChildOrEmpty("metadata").Invalid(("annotations", broken),
                 "must be JSON in the autoscaling/v1 format");
             return null;
         }
 
         // The content of the annotations has not been checked against a schema yet.
-        var v2 = FirstAutoscalerVersion.ToSecond(document);
+        var v2 = FirstAutoscalerVersion.ToSecond(document.Value);
         DocumentReader.Clean(v2, HorizontalPodAutoscaler.Resource, FieldValidation.Ignore, [], []);
-        return v2;
+        return document.Alias("", v2);
     }
 
     private static void RestoreStatusAnnotations(JsonObject document, JsonObject source) => RestoreAnnotations(

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -41,11 +40,10 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
         document["status"] = new JsonObject { ["desiredReplicas"] = 0, ["currentMetrics"] = null };
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors) =>
-        AutoscalerValidation.Validate(ObjectCheck.Of(document, errors).ChildOrEmpty("spec"));
+    internal override void Check(ObjectCheck document) => AutoscalerValidation.Validate(document.ChildOrEmpty("spec"));
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
-        ObjectCheck.Of(document, errors).Child("status")?.NotNegative("currentReplicas", "desiredReplicas");
+    internal override void CheckStatus(ObjectCheck document) =>
+        document.Child("status")?.NotNegative("currentReplicas", "desiredReplicas");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -20,40 +19,33 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
     public override void Default(JsonObject document) =>
         document.Object("spec", "parameters")?.DefaultText("scope", "Cluster");
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        ListAnnotation.Validate(document, IngressClassView.TrustedProxiesAnnotation, ValueSyntax.Cidr, errors);
-        var spec = document.Object("spec") ?? [];
-        if (!spec.Has("controller")) errors.Required("spec.controller");
-        Checks.DomainPrefixedPath(spec, "controller", "spec", ControllerLengthMax, errors);
-        if (spec.Object("parameters") is not { } parameters) return;
-        const string Path = "spec.parameters";
-        foreach (var field in (ReadOnlySpan<string>)["kind", "name"])
-        {
-            if (!parameters.TryGetText(out _, field)) errors.Required($"{Path}.{field}");
-        }
-
-        var reference = ObjectCheck.Of(document, errors).ChildOrEmpty("spec").ChildOrEmpty("parameters");
-        reference.Syntax("apiGroup", ObjectNames.Dns1123SubdomainProblem);
-        reference.Syntax("namespace", ObjectNames.Dns1123LabelProblem);
-        Checks.OneOf(parameters, "scope", Path, errors, "Cluster", "Namespace");
-        var isNamed = parameters.TryGetText(out _, "namespace");
+        ListAnnotation.Validate(document, IngressClassView.TrustedProxiesAnnotation, ValueSyntax.Cidr);
+        var spec = document.ChildOrEmpty("spec");
+        if (!spec.Has("controller")) spec.Required("controller");
+        spec.DomainPrefixedPath("controller", ControllerLengthMax);
+        if (spec.Child("parameters") is not { } parameters) return;
+        parameters.Require("kind", "name");
+        parameters.Syntax("apiGroup", ObjectNames.Dns1123SubdomainProblem);
+        parameters.Syntax("namespace", ObjectNames.Dns1123LabelProblem);
+        parameters.OneOf("scope", "Cluster", "Namespace");
+        var isNamed = parameters.Value.TryGetText(out _, "namespace");
         if (parameters.Text("scope") == "Namespace" && !isNamed)
         {
-            errors.Required($"{Path}.namespace", "`parameters.scope` is set to 'Namespace'");
+            parameters.Required("namespace", "`parameters.scope` is set to 'Namespace'");
         }
 
         if (parameters.Text("scope") == "Cluster" && isNamed)
         {
-            errors.Forbidden($"{Path}.namespace", "`parameters.scope` is set to 'Cluster'");
+            parameters.Forbidden("namespace", "`parameters.scope` is set to 'Cluster'");
         }
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (updated.Text("spec", "controller") == existing.Text("spec", "controller")) return;
-        errors.Invalid("spec.controller", Fields.Show(updated.At("spec", "controller")), "field is immutable");
+        updated.ChildOrEmpty("spec").Invalid("controller", "field is immutable");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>

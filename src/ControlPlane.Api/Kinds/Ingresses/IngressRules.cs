@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -29,34 +28,26 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
         document["status"] = new JsonObject { ["loadBalancer"] = new JsonObject() };
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = document.Object("spec") ?? [];
-        var backend = spec.Object("defaultBackend");
+        var spec = document.ChildOrEmpty("spec");
+        var backend = spec.Child("defaultBackend");
         if (backend is null && spec.Count("rules") == 0)
         {
-            errors.Invalid("spec", Fields.Show(spec), "either `defaultBackend` or `rules` must be specified");
+            spec.Invalid("", spec.Value, "either `defaultBackend` or `rules` must be specified");
         }
 
-        if (backend is not null) IngressBackends.Validate(backend, "spec.defaultBackend", errors);
-        if (spec.TextOrNull("ingressClassName") is { } name
-            && ObjectNames.Dns1123SubdomainProblem(name) is { } problem)
-        {
-            errors.Invalid("spec.ingressClassName", Fields.Show(name), problem);
-        }
-
-        var index = 0;
-        foreach (var rule in spec.Items("rules")) CheckRule(rule, $"spec.rules[{index++}]", errors);
-        foreach (var tls in ObjectCheck.Of(document, errors).ChildOrEmpty("spec").Items("tls"))
+        if (backend is not null) IngressBackends.Validate(backend);
+        spec.Syntax("ingressClassName", ObjectNames.Dns1123SubdomainProblem);
+        foreach (var rule in spec.Items("rules")) CheckRule(rule);
+        foreach (var tls in spec.Items("tls"))
         {
             tls.Syntax("secretName", ObjectNames.Dns1123SubdomainProblem);
-            var hosts = tls.Value.Texts("hosts");
-            for (var i = 0; i < hosts.Count; i++) CheckHost(hosts[i], tls.PathOf($"hosts[{i}]"), errors);
+            tls.Syntax("hosts", HostProblem);
         }
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
-        LoadBalancerStatusValidation.Validate(ObjectCheck.Of(document, errors));
+    internal override void CheckStatus(ObjectCheck document) => LoadBalancerStatusValidation.Validate(document);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
@@ -69,30 +60,20 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
         Cell.Age(document, now),
     ];
 
-    private static void CheckRule(JsonObject rule, string path, FieldErrors errors)
+    private static void CheckRule(ObjectCheck rule)
     {
-        if (rule.TryGetText(out var host, "host")) CheckHost(host, $"{path}.host", errors);
-        if (rule.Object("http") is not { } http) return;
-        if (http.Count("paths") == 0) errors.Required($"{path}.http.paths");
-        var index = 0;
+        if (rule.Text("host").Length > 0) rule.Syntax("host", HostProblem);
+        if (rule.Child("http") is not { } http) return;
+        if (http.Count("paths") == 0) http.Required("paths");
         foreach (var route in http.Items("paths"))
         {
-            IngressBackends.ValidateRoute(route, $"{path}.http.paths[{index++}]", errors);
+            IngressBackends.ValidateRoute(route);
         }
     }
 
-    private static void CheckHost(string host, string path, FieldErrors errors)
-    {
-        if (NetworkAddress.TryParse(host, out _))
-        {
-            errors.Invalid(path, Fields.Show(host), "must be a DNS name, not an IP address");
-        }
-        else if (ObjectNames.Dns1123SubdomainProblem(host.StartsWith("*.", StringComparison.Ordinal) ? host[2..] : host)
-            is { } problem)
-        {
-            errors.Invalid(path, Fields.Show(host), problem);
-        }
-    }
+    private static string? HostProblem(string host) => NetworkAddress.TryParse(host, out _)
+        ? "must be a DNS name, not an IP address"
+        : ObjectNames.Dns1123SubdomainProblem(host.StartsWith("*.", StringComparison.Ordinal) ? host[2..] : host);
 
     // As kube-apiserver prints them: the first three hosts and a count of the rest.
     private static string Hosts(JsonObject document)

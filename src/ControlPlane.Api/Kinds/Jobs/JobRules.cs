@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -57,35 +56,34 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
         AdoptTemplateLabels(updated);
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors) => ObjectCheck.Of(document, errors)
-        .Child("status")?.NotNegative("active", "succeeded", "failed", "ready", "terminating");
+    internal override void CheckStatus(ObjectCheck document) =>
+        document.Child("status")?.NotNegative("active", "succeeded", "failed", "ready", "terminating");
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = document.Object("spec") ?? [];
-        JobSpecValidation.Validate(spec, "spec", errors);
+        var spec = document.ChildOrEmpty("spec");
+        JobSpecValidation.Validate(spec);
         var name = document.Text("metadata", "name");
         // The name becomes a label value on every pod.
-        if (name.Length > 63) errors.Invalid("metadata.name", $"\"{name}\"", "must be no more than 63 characters");
-        CheckSelector(document, spec, errors);
+        if (name.Length > 63) document.ChildOrEmpty("metadata").Invalid("name", "must be no more than 63 characters");
+        CheckSelector(document, spec);
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = (updated.Object("spec") ?? [], existing.Object("spec") ?? []);
-        CheckCompletions(after, before, errors);
+        var (after, before) = (updated.ChildOrEmpty("spec"), existing.Object("spec") ?? []);
+        CheckCompletions(after, before);
         foreach (var field in (ReadOnlySpan<string>)["selector", "completionMode", "podFailurePolicy", "successPolicy",
             "backoffLimitPerIndex", "managedBy", "manualSelector"])
         {
-            if (!JsonNode.DeepEquals(after[field], before[field]))
+            if (!JsonNode.DeepEquals(after.Value[field], before[field]))
             {
-                errors.Invalid($"spec.{field}", Fields.Show(after[field]), "field is immutable");
+                after.Invalid(field, after.Value[field], "field is immutable");
             }
         }
 
-        CheckTemplate(after, before, existing, errors);
+        CheckTemplate(after, before, existing);
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -120,46 +118,43 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
         }
     }
 
-    private static void CheckSelector(JsonObject document, JsonObject spec, FieldErrors errors)
+    private static void CheckSelector(ObjectCheck document, ObjectCheck spec)
     {
-        if (spec.Object("selector") is not { } selector)
+        if (spec.Value.Object("selector") is not { } selector)
         {
-            errors.Required("spec.selector");
+            spec.Required("selector");
             return;
         }
 
-        var labels = spec.Object("template", "metadata", "labels") ?? [];
+        var labels = spec.Value.Object("template", "metadata", "labels") ?? [];
         foreach (var (key, value) in selector.Object("matchLabels") ?? [])
         {
             if (labels[key]?.ToString() == value?.ToString()) continue;
-            errors.Invalid("spec.template.metadata.labels", Fields.Show(labels),
+            spec.ChildOrEmpty("template", "metadata").Invalid("labels", labels,
                 "`selector` does not match template `labels`");
             return;
         }
 
-        if (spec.Flag("manualSelector") == true) return;
+        if (spec.IsTrue("manualSelector")) return;
         var uid = document.Text("metadata", "uid");
         var selected = selector.TextOrNull("matchLabels", ControllerUid)
             ?? selector.Text("matchLabels", "controller-uid");
-        if (uid.Length > 0 && selected != uid)
-        {
-            errors.Invalid("spec.selector", Fields.Show(selector), "`selector` not auto-generated");
-        }
+        if (uid.Length > 0 && selected != uid) spec.Invalid("selector", selector, "`selector` not auto-generated");
     }
 
-    private static void CheckCompletions(JsonObject after, JsonObject before, FieldErrors errors)
+    private static void CheckCompletions(ObjectCheck after, JsonObject before)
     {
         if (after.Number("completions") == before.Number("completions")) return;
         // An elastic indexed Job can be resized if completions and parallelism change together.
         var isElastic = before.Text("completionMode") == "Indexed"
             && after.Number("completions") == after.Number("parallelism");
-        if (!isElastic) errors.Invalid("spec.completions", Fields.Show(after["completions"]), "field is immutable");
+        if (!isElastic) after.Invalid("completions", "field is immutable");
     }
 
     // Scheduling directives are mutable while a Job is suspended and has not started. Queue controllers rely on this.
-    private static void CheckTemplate(JsonObject after, JsonObject before, JsonObject existing, FieldErrors errors)
+    private static void CheckTemplate(ObjectCheck after, JsonObject before, JsonObject existing)
     {
-        var compared = (JsonObject)(after.Object("template") ?? []).DeepClone();
+        var compared = (JsonObject)(after.Value.Object("template") ?? []).DeepClone();
         var old = before.Object("template") ?? [];
         if (before.Flag("suspend") == true && existing.Text("status", "startTime").Length == 0)
         {
@@ -179,7 +174,7 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
             }
         }
 
-        if (!JsonNode.DeepEquals(compared, old)) errors.Invalid("spec.template", "{…}", "field is immutable");
+        if (!JsonNode.DeepEquals(compared, old)) after.InvalidAs("template", "{…}", "field is immutable");
     }
 
     private static string Status(JsonObject document)

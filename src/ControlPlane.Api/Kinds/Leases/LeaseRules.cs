@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Leases;
@@ -13,14 +13,11 @@ internal sealed class LeaseRules : KindRules
 
     public override bool IsRenewed => true;
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (document.Number("spec", "leaseDurationSeconds") is <= 0 and { } duration)
-        {
-            errors.Invalid("spec.leaseDurationSeconds", $"{duration}", "must be greater than 0");
-        }
-
-        Checks.NotNegative(document.At("spec"), "leaseTransitions", "spec", errors);
+        var spec = document.ChildOrEmpty("spec");
+        if (spec.Number("leaseDurationSeconds") <= 0) spec.Invalid("leaseDurationSeconds", "must be greater than 0");
+        spec.NotNegative("leaseTransitions");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -42,9 +41,9 @@ internal sealed class LimitRangeRules : KindRules
         document.Metadata().DefaultText("name", context.Uid);
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        foreach (var item in ObjectCheck.Of(document, errors).ChildOrEmpty("spec").Items("limits"))
+        foreach (var item in document.ChildOrEmpty("spec").Items("limits"))
         {
             foreach (var (field, amounts) in item.Value)
             {
@@ -53,47 +52,41 @@ internal sealed class LimitRangeRules : KindRules
                     var problem = item.Text("type") == "PersistentVolumeClaim"
                         ? ObjectNames.QualifiedNameProblem(name)
                         : ValueSyntax.ContainerResourceName(name);
-                    if (problem is not null) item.Invalid($"{field}[{name}]", name, problem);
+                    if (problem is not null) item.Invalid((field, name), name, problem);
                 }
             }
         }
 
         var types = new HashSet<string>(StringComparer.Ordinal);
-        var index = 0;
-        foreach (var item in document.Items("spec", "limits"))
+        foreach (var item in document.ChildOrEmpty("spec").Items("limits"))
         {
-            var path = $"spec.limits[{index++}]";
             var type = item.Text("type");
-            if (!types.Add(type)) errors.Duplicate($"{path}.type", $"\"{type}\"");
-            Checks.OneOf(item, "type", path, errors, "Container", "PersistentVolumeClaim", "Pod");
+            if (!types.Add(type)) item.Duplicate("type", type);
+            item.OneOf("type", "Container", "PersistentVolumeClaim", "Pod");
             if (type == "PersistentVolumeClaim" && !item.Has("min") && !item.Has("max"))
             {
-                errors.Required(
-                    $"{path}.limits", "either minimum or maximum storage value is required, but neither was provided");
+                item.Required("limits",
+                    "either minimum or maximum storage value is required, but neither was provided");
             }
 
             if (type is "Pod" or "PersistentVolumeClaim")
             {
                 foreach (var field in (ReadOnlySpan<string>)["default", "defaultRequest"])
                 {
-                    if (item.Count(field) > 0)
-                    {
-                        errors.Forbidden($"{path}.{field}", $"may not be specified when `type` is '{type}'");
-                    }
+                    if (item.Count(field) > 0) item.Forbidden(field, $"may not be specified when `type` is '{type}'");
                 }
             }
 
             foreach (var (lower, upper, lowerName, upperName) in Order)
             {
-                RequireOrder(item, path, lower, upper, lowerName, upperName, errors);
+                RequireOrder(item, lower, upper, lowerName, upperName);
             }
 
-            foreach (var (name, value) in item.Object("maxLimitRequestRatio") ?? [])
+            foreach (var (name, value) in item.Value.Object("maxLimitRequestRatio") ?? [])
             {
                 if (Amount(value) < Quantity.FromValue(1))
                 {
-                    errors.Invalid(
-                        $"{path}.maxLimitRequestRatio[{name}]", Fields.Show(value), $"ratio {value} is less than 1");
+                    item.Invalid(("maxLimitRequestRatio", name), $"ratio {value} is less than 1");
                 }
             }
         }
@@ -110,21 +103,12 @@ internal sealed class LimitRangeRules : KindRules
         }
     }
 
-    private static void RequireOrder(
-        JsonObject item,
-        string path,
-        string lower,
-        string upper,
-        string lowerName,
-        string upperName,
-        FieldErrors errors)
+    private static void RequireOrder(ObjectCheck item, string lower, string upper, string lowerName, string upperName)
     {
-        foreach (var (name, value) in item.Object(lower) ?? [])
+        foreach (var (name, value) in item.Value.Object(lower) ?? [])
         {
-            if (item.At(upper, name) is not { } bound || !(Amount(value) > Amount(bound))) continue;
-            errors.Invalid(
-                $"{path}.{lower}[{name}]", Fields.Show(value),
-                $"{lowerName} {value} is greater than {upperName} {bound}");
+            if (item.Value.At(upper, name) is not { } bound || !(Amount(value) > Amount(bound))) continue;
+            item.Invalid((lower, name), $"{lowerName} {value} is greater than {upperName} {bound}");
         }
     }
 

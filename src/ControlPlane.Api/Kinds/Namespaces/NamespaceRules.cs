@@ -60,31 +60,20 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
     // Deletion is blocked until the namespace is empty.
     public override bool IsHeld(JsonObject document) => document.Texts("spec", "finalizers").Count > 0;
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
         ListAnnotation.Validate(document, Namespace.IngressDomainsAnnotation, domain => domain == "*" ? null
             : domain.StartsWith('*') ? "a domain includes its subdomains, so omit the wildcard"
-            : ObjectNames.Dns1123SubdomainProblem(domain), errors);
-        var i = 0;
-        if (document.At("spec", "finalizers") is not JsonArray finalizers) return;
-        foreach (var finalizer in finalizers)
-        {
-            var text = finalizer?.ToString() ?? "";
-            if (ObjectNames.QualifiedNameProblem(text) is { } problem)
-            {
-                errors.Invalid($"spec.finalizers[{i}]", $"\"{text}\"", problem);
-            }
-
-            i++;
-        }
+            : ObjectNames.Dns1123SubdomainProblem(domain));
+        document.Child("spec")?.Syntax("finalizers", ObjectNames.QualifiedNameProblem);
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    internal override void CheckStatus(ObjectCheck document)
     {
-        var expected = document.At("metadata", "deletionTimestamp") is null ? "Active" : "Terminating";
-        if (document.TextOrNull("status", "phase") is not { } phase || phase == expected) return;
-        errors.Invalid(
-            "status.phase", Fields.Show(phase), $"must be '{expected}', which follows from `deletionTimestamp`");
+        var expected = document.Value.At("metadata", "deletionTimestamp") is null ? "Active" : "Terminating";
+        if (document.Value.TextOrNull("status", "phase") is not { } phase || phase == expected) return;
+        document.ChildOrEmpty("status").Invalid("phase",
+            $"must be '{expected}', which follows from `deletionTimestamp`");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -74,64 +73,52 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var seen = new HashSet<(string?, string?)>();
-        var i = 0;
-        foreach (var taint in document.Items("spec", "taints"))
+        var spec = document.ChildOrEmpty("spec");
+        var seen = new HashSet<(string, string)>();
+        foreach (var taint in spec.Items("taints"))
         {
-            var path = $"spec.taints[{i++}]";
-            var key = taint.Text("key");
-            if (key.Length == 0) errors.Required($"{path}.key");
-            else if (ObjectNames.QualifiedNameProblem(key) is { } problem)
-            {
-                errors.Invalid($"{path}.key", $"\"{key}\"", problem);
-            }
-
-            if (taint.Text("value") is var value && ObjectNames.LabelValueProblem(value) is { } valueProblem)
-            {
-                errors.Invalid($"{path}.value", $"\"{value}\"", valueProblem);
-            }
-
-            if (!taint.TryGetText(out var effect, "effect")) errors.Required($"{path}.effect");
-            else Checks.OneOf(taint, "effect", path, errors, "NoSchedule", "PreferNoSchedule", "NoExecute");
-            if (!seen.Add((key, effect))) errors.Duplicate($"{path}", $"\"{key}:{effect}\"");
+            taint.RequireSyntax("key", ObjectNames.QualifiedNameProblem);
+            taint.Syntax("value", ObjectNames.LabelValueProblem);
+            if (taint.Require("effect")) taint.OneOf("effect", "NoSchedule", "PreferNoSchedule", "NoExecute");
+            var (key, effect) = (taint.Text("key"), taint.Text("effect"));
+            if (!seen.Add((key, effect))) taint.Duplicate("", $"{key}:{effect}");
         }
 
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
         spec.Syntax("podCIDRs", ValueSyntax.Cidr);
         if (spec.Value.Texts("podCIDRs").DistinctBy(cidr => cidr.Contains(':')).Count() < spec.Count("podCIDRs"))
         {
             spec.Invalid("podCIDRs", "may specify no more than one CIDR for each IP family");
         }
 
-        ValidateStatus(document, errors);
+        CheckStatus(document);
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    internal override void CheckStatus(ObjectCheck document)
     {
-        var status = ObjectCheck.Of(document, errors).ChildOrEmpty("status");
+        var status = document.ChildOrEmpty("status");
         status.NotNegativeAmounts("capacity");
         status.NotNegativeAmounts("allocatable");
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        if (existing.TryGetText(out var before, "spec", "providerID") && updated.Text("spec", "providerID") != before)
+        var spec = updated.ChildOrEmpty("spec");
+        if (existing.TryGetText(out var before, "spec", "providerID") && spec.Text("providerID") != before)
         {
-            errors.Forbidden("spec.providerID", "node updates may not change providerID except from \"\" to valid");
+            spec.Forbidden("providerID", "node updates may not change providerID except from \"\" to valid");
         }
 
-        if (updated.Text("spec", "externalID") != existing.Text("spec", "externalID"))
+        if (spec.Text("externalID") != existing.Text("spec", "externalID"))
         {
-            errors.Forbidden("spec.externalID", "may not be updated");
+            spec.Forbidden("externalID", "may not be updated");
         }
 
         // The node's pods already have addresses in this range.
-        if (existing.TryGetText(out var range, "spec", "podCIDR") && updated.Text("spec", "podCIDR") != range)
+        if (existing.TryGetText(out var range, "spec", "podCIDR") && spec.Text("podCIDR") != range)
         {
-            errors.Forbidden("spec.podCIDR", "node updates may not change podCIDR except from \"\" to valid");
+            spec.Forbidden("podCIDR", "node updates may not change podCIDR except from \"\" to valid");
         }
     }
 

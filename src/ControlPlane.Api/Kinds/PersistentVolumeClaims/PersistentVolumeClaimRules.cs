@@ -59,18 +59,18 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         VolumeChecks.AddFinalizer(document, PersistentVolumeClaim.ProtectionFinalizer);
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    internal override void CheckStatus(ObjectCheck document)
     {
-        var status = ObjectCheck.Of(document, errors).ChildOrEmpty("status");
+        var status = document.ChildOrEmpty("status");
         status.NotNegativeAmounts("capacity");
         status.NotNegativeAmounts("allocatedResources");
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = ((JsonObject)(updated.Object("spec") ?? []).DeepClone(), existing.Object("spec") ?? []);
+        var spec = updated.ChildOrEmpty("spec");
+        var (after, before) = ((JsonObject)spec.Value.DeepClone(), existing.Object("spec") ?? []);
         // volumeName and storageClassName may each be set once.
         foreach (var field in (ReadOnlySpan<string>)["volumeName", "storageClassName"])
         {
@@ -85,11 +85,12 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
 
         if (!JsonNode.DeepEquals(after, before))
         {
-            errors.Forbidden("spec", "spec is immutable after creation except resources.requests for bound claims");
+            spec.Forbidden("", "spec is immutable after creation except resources.requests for bound claims");
         }
-        else if (SizeOf(updated) < SizeOf(existing))
+        else if (SizeOf(updated.Value) < SizeOf(existing))
         {
-            errors.Forbidden("spec.resources.requests.storage", "field can not be less than previous value");
+            spec.ChildOrEmpty("resources", "requests").Forbidden("storage",
+                "field can not be less than previous value");
         }
     }
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -48,48 +47,46 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
         else status[PhaseTime] = Timestamps.Format(context.Now);
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = document.Object("spec") ?? [];
-        VolumeChecks.Common(ObjectCheck.Of(document, errors).ChildOrEmpty("spec"));
-        if (spec.Count("capacity") == 0) errors.Required("spec.capacity");
-        else VolumeChecks.Size(spec["capacity"], "spec.capacity", errors);
-        foreach (var (name, _) in (spec.Object("capacity") ?? []).Where(amount => amount.Key != "storage"))
+        var spec = document.ChildOrEmpty("spec");
+        VolumeChecks.Common(spec);
+        if (spec.Count("capacity") == 0) spec.Required("capacity");
+        else VolumeChecks.Size(spec, "capacity", spec.Value["capacity"]);
+        foreach (var (name, _) in (spec.Value.Object("capacity") ?? []).Where(amount => amount.Key != "storage"))
         {
-            errors.NotSupported("spec.capacity", name, "storage");
+            spec.NotSupported("capacity", name, "storage");
         }
 
-        var sources = SourcesOf(spec).ToList();
-        if (sources.Count == 0) errors.Required("spec", "must specify a volume type");
+        var sources = SourcesOf(spec.Value).ToList();
+        if (sources.Count == 0) spec.Required("", "must specify a volume type");
         foreach (var more in sources.Skip(1))
         {
-            errors.Forbidden($"spec.{more}", "may not specify more than 1 volume type");
+            spec.Forbidden(more, "may not specify more than 1 volume type");
         }
 
-        if (spec.Text("csi", "driver") == StorageClass.Local) ValidateLocalVolume(spec, errors);
+        if (spec.Text("csi", "driver") == StorageClass.Local) ValidateLocalVolume(spec);
         if (spec.Has("local") && !spec.Has("nodeAffinity"))
         {
-            errors.Required("spec.nodeAffinity", "Local volume requires node affinity");
+            spec.Required("nodeAffinity", "Local volume requires node affinity");
         }
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = (updated.Object("spec") ?? [], existing.Object("spec") ?? []);
-        if (SourcesOf(after).Union(SourcesOf(before))
-            .Any(source => !JsonNode.DeepEquals(after[source], before[source])))
+        var (after, before) = (updated.ChildOrEmpty("spec"), existing.Object("spec") ?? []);
+        if (SourcesOf(after.Value).Union(SourcesOf(before))
+            .Any(source => !JsonNode.DeepEquals(after.Value[source], before[source])))
         {
-            errors.Forbidden(
-                "spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation");
+            after.Forbidden("persistentvolumesource", "spec.persistentvolumesource is immutable after creation");
         }
 
         foreach (var field in (ReadOnlySpan<string>)["nodeAffinity", "volumeMode"])
         {
-            if (before.Has(field) && !JsonNode.DeepEquals(after[field], before[field]))
+            if (before.Has(field) && !JsonNode.DeepEquals(after.Value[field], before[field]))
             {
-                errors.Invalid($"spec.{field}", Fields.Show(after[field]), "field is immutable");
+                after.Invalid(field, after.Value[field], "field is immutable");
             }
         }
     }
@@ -110,19 +107,13 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
     ];
 
     // The agent creates and removes a directory with this name.
-    private static void ValidateLocalVolume(JsonObject spec, FieldErrors errors)
+    private static void ValidateLocalVolume(ObjectCheck spec)
     {
-        const string Handle = "spec.csi.volumeHandle";
-        if (!spec.TryGetText(out var directory, "csi", "volumeHandle")) errors.Required(Handle);
-        else if (ObjectNames.Dns1123SubdomainProblem(directory) is { } problem)
-        {
-            errors.Invalid(Handle, $"\"{directory}\"", problem);
-        }
-
-        if (!spec.TryGetText(out _, "csi", "volumeAttributes", PersistentVolume.NodeAttribute))
-        {
-            errors.Required(PersistentVolume.NodeField, "the node that stores the volume's directory");
-        }
+        var csi = spec.ChildOrEmpty("csi");
+        csi.RequireSyntax("volumeHandle", ObjectNames.Dns1123SubdomainProblem);
+        var attributes = csi.ChildOrEmpty("volumeAttributes");
+        if (attributes.Text(PersistentVolume.NodeAttribute).Length > 0) return;
+        attributes.Required(PersistentVolume.NodeAttribute, "the node that stores the volume's directory");
     }
 
     internal static IEnumerable<string> SourcesOf(JsonObject spec) =>

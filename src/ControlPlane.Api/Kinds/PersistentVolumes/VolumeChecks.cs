@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -28,8 +27,7 @@ internal static class VolumeChecks
         if (modes.Count == 0) spec.Required("accessModes", "at least 1 access mode is required");
         foreach (var mode in modes.Where(mode => Abbreviation(mode).Length == 0))
         {
-            spec.Errors.NotSupported(
-                spec.PathOf("accessModes"), mode, "ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", OnePod);
+            spec.NotSupported("accessModes", mode, "ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", OnePod);
         }
 
         if (modes.Count > 1 && modes.Contains(OnePod))
@@ -44,12 +42,13 @@ internal static class VolumeChecks
     }
 
     /// <summary>Checks a map of quantities that must contain <c>storage</c>.</summary>
-    public static void Size(JsonNode? amounts, string path, FieldErrors errors)
+    /// <param name="field">The field under which errors are reported.</param>
+    public static void Size(ObjectCheck spec, string field, JsonNode? amounts)
     {
-        if (amounts.At("storage") is not { } size) errors.Required($"{path}[storage]");
+        if (amounts.At("storage") is not { } size) spec.Required((field, "storage"));
         else if (Quantity.TryParse(size.ToString(), out var amount) && !(amount > Quantity.Zero))
         {
-            errors.Invalid($"{path}[storage]", Fields.Show(size), "must be greater than zero");
+            spec.Invalid((field, "storage"), size, "must be greater than zero");
         }
     }
 
@@ -71,7 +70,7 @@ internal static class VolumeChecks
     private static void ClaimSpec(ObjectCheck spec)
     {
         Common(spec);
-        Size(spec.Value.At("resources", "requests"), spec.PathOf("resources"), spec.Errors);
+        Size(spec, "resources", spec.Value.At("resources", "requests"));
         foreach (var field in (ReadOnlySpan<string>)["dataSource", "dataSourceRef"])
         {
             if (spec.Child(field) is not { } source || source.Text("apiGroup").Length > 0) continue;

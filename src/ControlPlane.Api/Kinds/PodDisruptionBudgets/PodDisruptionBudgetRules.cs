@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -24,25 +23,24 @@ internal sealed class PodDisruptionBudgetRules() : KindRules(hasStatus: true, ha
         };
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var spec = document.Object("spec") ?? [];
+        var spec = document.ChildOrEmpty("spec");
         if (spec.Has("minAvailable") && spec.Has("maxUnavailable"))
         {
-            errors.Invalid("spec", Fields.Show(spec), "minAvailable and maxUnavailable cannot be both set");
+            spec.Invalid("", spec.Value, "minAvailable and maxUnavailable cannot be both set");
         }
 
         foreach (var field in (ReadOnlySpan<string>)["minAvailable", "maxUnavailable"])
         {
-            if (Checks.CountOrPercentage(spec, field, "spec", errors) > 100
-                && spec.Text(field) is { Length: > 0 } percentage)
+            if (spec.CountOrPercentage(field) > 100 && spec.Text(field).Length > 0)
             {
-                errors.Invalid($"spec.{field}", $"\"{percentage}\"", "must not be greater than 100%");
+                spec.Invalid(field, "must not be greater than 100%");
             }
         }
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors) => ObjectCheck.Of(document, errors)
+    internal override void CheckStatus(ObjectCheck document) => document
         .Child("status")?.NotNegative("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>

@@ -33,20 +33,15 @@ internal sealed class PodGroupRules(GroupForm form) : KindRules(hasStatus: true,
             : $"spec.workloadRef: Workload \"{workload}\" has no template \"{template}\" in {form.TemplatesField}");
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        GroupChecks.Validate(document.Object("spec") ?? [], form, "spec", errors);
-        if (document.TryGetText(out var parent, "spec", ParentField)
-            && ObjectNames.Dns1123SubdomainProblem(parent) is { } problem)
-        {
-            errors.Invalid($"spec.{ParentField}", $"\"{parent}\"", problem);
-        }
+        var spec = document.ChildOrEmpty("spec");
+        GroupChecks.Validate(spec, form);
+        if (spec.Text(ParentField).Length > 0) spec.Syntax(ParentField, ObjectNames.Dns1123SubdomainProblem);
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
-        GroupChecks.ValidateUpdate(
-            updated.Object("spec") ?? [], existing.Object("spec") ?? [], "spec", Resource.Kind.Kind, errors);
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource) =>
+        GroupChecks.ValidateUpdate(updated.ChildOrEmpty("spec"), existing.Object("spec") ?? [], Resource.Kind.Kind);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {

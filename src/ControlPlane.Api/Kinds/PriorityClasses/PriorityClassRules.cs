@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.PriorityClasses;
@@ -45,7 +46,7 @@ internal sealed class PriorityClassRules() : KindRules(hasGeneration: true)
         throw ApiErrors.Forbidden(key.Resource, key.Name, "this is a system priority class and cannot be deleted");
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
         var name = document.Text("metadata", "name");
         var value = document.Number("value") ?? 0;
@@ -53,26 +54,25 @@ internal sealed class PriorityClassRules() : KindRules(hasGeneration: true)
         {
             if (!SystemClasses.TryGetValue(name, out var expected) || expected != value)
             {
-                errors.Forbidden(
-                    "metadata.name", "priority class names with 'system-' prefix are reserved for system use only");
+                document.ChildOrEmpty("metadata").Forbidden("name",
+                    "priority class names with 'system-' prefix are reserved for system use only");
             }
         }
         else if (value > UserValueMax)
         {
-            errors.Forbidden("value", $"maximum allowed value of a user defined priority is {UserValueMax}");
+            document.Forbidden("value", $"maximum allowed value of a user defined priority is {UserValueMax}");
         }
 
-        Checks.OneOf(document, "preemptionPolicy", "", errors, "PreemptLowerPriority", "Never");
+        document.OneOf("preemptionPolicy", "PreemptLowerPriority", "Never");
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         foreach (var field in (ReadOnlySpan<string>)["value", "preemptionPolicy"])
         {
-            if (!JsonNode.DeepEquals(updated[field], existing[field]))
+            if (!JsonNode.DeepEquals(updated.Value[field], existing[field]))
             {
-                errors.Forbidden(field, "may not be changed in an update.");
+                updated.Forbidden(field, "may not be changed in an update.");
             }
         }
     }

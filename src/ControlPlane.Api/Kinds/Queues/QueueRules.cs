@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Queues;
@@ -30,46 +30,45 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         var parent = document.Text("spec", "parent");
         // Skip an unchanged parent. It may have been deleted since, which must not block other updates.
         if (parent.Length == 0 || ParentOf(name) == parent) return;
-        var errors = new FieldErrors();
+        var spec = ObjectCheck.Of(document).ChildOrEmpty("spec");
         if (others.Find(Queue.Resource, null, parent) is null && parent != name)
         {
-            errors.Invalid("spec.parent", $"\"{parent}\"", "there is no such queue; create it first");
+            spec.Invalid("parent", "there is no such queue; create it first");
         }
 
         var chain = new List<string> { name };
-        for (var ancestor = parent; ancestor.Length > 0 && !errors.Any; ancestor = ParentOf(ancestor) ?? "")
+        for (var ancestor = parent; ancestor.Length > 0 && !spec.HasErrors; ancestor = ParentOf(ancestor) ?? "")
         {
             chain.Add(ancestor);
-            if (ancestor == name) errors.Invalid("spec.parent", $"\"{parent}\"",
+            if (ancestor == name) spec.Invalid("parent",
                 $"a queue cannot be its own ancestor: {string.Join(" → ", chain)}");
             // A cycle among the ancestors already existed and does not include this queue.
             else if (chain.IndexOf(ancestor) < chain.Count - 1) break;
         }
 
-        if (errors.Any) throw ApiErrors.Invalid(Queue.Resource.Kind, name, errors);
+        spec.ThrowIfInvalid(Queue.Resource.Kind, name);
 
         string? ParentOf(string queue) => others.Find(Queue.Resource, null, queue)?.Text("spec", "parent");
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (document.Text("metadata", "name").Length > NameLengthMax) errors.TooLong("metadata.name", NameLengthMax);
-        var spec = document.Object("spec") ?? [];
-        Checks.Between(spec, "weight", "spec", 1, WeightMax, errors);
-        Checks.Between(spec, "overtaking", "spec", 0, OvertakingMax, errors);
-        Checks.OneOf(spec, "tier", "spec", errors, "production", "standard", "preemptible");
-        var guarantee = AmountsOf(spec, "guarantee", errors);
-        var limit = AmountsOf(spec, "limit", errors);
+        document.Child("metadata")?.AtMost("name", NameLengthMax);
+        var spec = document.ChildOrEmpty("spec");
+        spec.Between("weight", 1, WeightMax);
+        spec.Between("overtaking", 0, OvertakingMax);
+        spec.OneOf("tier", "production", "standard", "preemptible");
+        var guarantee = AmountsOf(spec, "guarantee");
+        var limit = AmountsOf(spec, "limit");
         foreach (var (resource, amount) in guarantee)
         {
             if (!limit.TryGetValue(resource, out var most) || amount <= most) continue;
-            errors.Invalid($"spec.guarantee[{resource}]", $"\"{amount}\"",
-                $"must be at most the limit, which is {most}");
+            spec.Invalid(("guarantee", resource), $"must be at most the limit, which is {most}");
         }
 
-        if (spec.Flag("borrowing") == false && guarantee.Count == 0)
+        if (spec.Value.Flag("borrowing") == false && guarantee.Count == 0)
         {
-            errors.Required("spec.guarantee", "a queue with borrowing disabled can use only its guarantee");
+            spec.Required("guarantee", "a queue with borrowing disabled can use only its guarantee");
         }
     }
 
@@ -86,15 +85,14 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         Cell.Age(document, now),
     ];
 
-    private static SortedDictionary<string, Quantity> AmountsOf(JsonObject spec, string field, FieldErrors errors)
+    private static SortedDictionary<string, Quantity> AmountsOf(ObjectCheck spec, string field)
     {
         var amounts = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
-        foreach (var (resource, value) in spec.Object(field) ?? [])
+        foreach (var (resource, value) in spec.Value.Object(field) ?? [])
         {
             // Schema validation reports invalid quantities.
             if (value is null || !Quantity.TryParse(value.ToString(), out var amount)) continue;
-            if (amount.IsNegative) errors.Invalid($"spec.{field}[{resource}]", Fields.Show(value),
-                "must be greater than or equal to 0");
+            if (amount.IsNegative) spec.Invalid((field, resource), "must be greater than or equal to 0");
             else amounts.Add(resource, amount);
         }
 

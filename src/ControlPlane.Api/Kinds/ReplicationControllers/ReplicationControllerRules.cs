@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.ReplicationControllers;
@@ -31,8 +31,7 @@ internal sealed class ReplicationControllerRules() : PodSetRules("ReplicationCon
     }
 
     // Unlike in newer kinds, the selector is mutable.
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
     }
 
@@ -46,16 +45,16 @@ internal sealed class ReplicationControllerRules() : PodSetRules("ReplicationCon
         .. Cell.OfTemplate(document),
     ];
 
-    protected override void ValidateSelector(JsonObject spec, FieldErrors errors)
+    protected override void ValidateSelector(ObjectCheck spec)
     {
         if (spec.Count("selector") == 0)
         {
-            errors.Required("spec.selector");
+            spec.Required("selector");
             return;
         }
 
-        var labels = spec.Object("template", "metadata", "labels") ?? [];
-        if (spec.Object("selector")!.All(wanted => JsonNode.DeepEquals(labels[wanted.Key], wanted.Value))) return;
-        errors.Invalid("spec.template.metadata.labels", Fields.Show(labels), Mismatch);
+        var labels = spec.Value.Object("template", "metadata", "labels") ?? [];
+        if (spec.Value.Object("selector")!.All(wanted => JsonNode.DeepEquals(labels[wanted.Key], wanted.Value))) return;
+        spec.ChildOrEmpty("template", "metadata").Invalid("labels", labels, Mismatch);
     }
 }

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -22,11 +21,10 @@ internal sealed class RoleBindingRules(bool isNamespaced) : KindRules
         }
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        if (JsonNode.DeepEquals(updated["roleRef"], existing["roleRef"])) return;
-        errors.Invalid("roleRef", Fields.Show(updated["roleRef"]), "cannot change roleRef");
+        if (JsonNode.DeepEquals(updated.Value["roleRef"], existing["roleRef"])) return;
+        updated.Invalid("roleRef", updated.Value["roleRef"], "cannot change roleRef");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -46,32 +44,24 @@ internal sealed class RoleBindingRules(bool isNamespaced) : KindRules
             .Select(one => (kind == "ServiceAccount" ? $"{one.Text("namespace")}/" : "") + one.Text("name")));
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var binding = ObjectCheck.Of(document, errors);
-        var role = binding.ChildOrEmpty("roleRef");
-        RequireOneOf(role, "apiGroup", RoleRules.Group);
-        if (isNamespaced) RequireOneOf(role, "kind", "Role", "ClusterRole");
-        else RequireOneOf(role, "kind", "ClusterRole");
+        var role = document.ChildOrEmpty("roleRef");
+        role.RequireOneOf("apiGroup", RoleRules.Group);
+        if (isNamespaced) role.RequireOneOf("kind", "Role", "ClusterRole");
+        else role.RequireOneOf("kind", "ClusterRole");
         role.RequireSyntax("name", ObjectNames.PathSegmentProblem);
-        foreach (var subject in binding.Items("subjects")) Check(subject);
+        foreach (var subject in document.Items("subjects")) CheckSubject(subject);
     }
 
-    // Kubernetes reports an absent value as unsupported too.
-    private static void RequireOneOf(ObjectCheck parent, string field, params ReadOnlySpan<string> supported)
-    {
-        if (supported.Contains(parent.Text(field))) return;
-        parent.Errors.NotSupported(parent.PathOf(field), parent.Text(field), supported);
-    }
-
-    private void Check(ObjectCheck subject)
+    private void CheckSubject(ObjectCheck subject)
     {
         var hasName = subject.Require("name");
-        RequireOneOf(subject, "kind", "ServiceAccount", "User", "Group");
-        if (subject.Text("kind") is "User" or "Group") RequireOneOf(subject, "apiGroup", RoleRules.Group);
+        subject.RequireOneOf("kind", "ServiceAccount", "User", "Group");
+        if (subject.Text("kind") is "User" or "Group") subject.RequireOneOf("apiGroup", RoleRules.Group);
         if (subject.Text("kind") != "ServiceAccount") return;
         if (hasName) subject.Syntax("name", ObjectNames.Dns1123SubdomainProblem);
-        RequireOneOf(subject, "apiGroup", "");
+        subject.RequireOneOf("apiGroup", "");
         if (!isNamespaced) subject.Require("namespace");
     }
 }

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -18,18 +17,17 @@ internal sealed class RoleRules(bool isNamespaced) : KindRules
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("metadata", "creationTimestamp")];
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var role = ObjectCheck.Of(document, errors);
-        foreach (var rule in role.Items("rules")) Check(rule);
-        if (role.Child("aggregationRule") is { } aggregation && aggregation.Count("clusterRoleSelectors") == 0)
+        foreach (var rule in document.Items("rules")) CheckRule(rule);
+        if (document.Child("aggregationRule") is { } aggregation && aggregation.Count("clusterRoleSelectors") == 0)
         {
             aggregation.Required(
                 "clusterRoleSelectors", "at least one clusterRoleSelector required if aggregationRule is non-nil");
         }
     }
 
-    private void Check(ObjectCheck rule)
+    private void CheckRule(ObjectCheck rule)
     {
         if (rule.Count("verbs") == 0) rule.Required("verbs", "verbs must contain at least one value");
         if (rule.Count("nonResourceURLs") > 0)

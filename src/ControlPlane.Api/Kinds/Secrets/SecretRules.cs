@@ -3,9 +3,9 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Secrets;
@@ -29,87 +29,81 @@ internal sealed class SecretRules : KindRules
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
         long sizeBytes = 0;
-        var data = document.Object("data") ?? [];
-        foreach (var (key, value) in data)
+        var data = document.Value.Object("data") ?? [];
+        foreach (var (key, _) in data)
         {
-            DataKeys.Check($"data[{key}]", key, errors);
-            sizeBytes += DataKeys.CheckBase64($"data[{key}]", value, errors);
+            DataKeys.Check(document, "data", key);
+            sizeBytes += DataKeys.CheckBase64(document, "data", key);
         }
 
-        if (sizeBytes > DataKeys.SizeMaxBytes) errors.TooLong("data", DataKeys.SizeMaxBytes);
-        CheckType(document, data, errors);
+        if (sizeBytes > DataKeys.SizeMaxBytes) document.TooLong("data", DataKeys.SizeMaxBytes);
+        CheckType(document, data);
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        if (updated.Text("type") != existing.Text("type"))
-        {
-            errors.Invalid("type", Fields.Show(updated["type"]), "field is immutable");
-        }
-
-        DataKeys.CheckImmutable(updated, existing, errors, "data");
+        if (updated.Text("type") != existing.Text("type")) updated.Invalid("type", "field is immutable");
+        DataKeys.CheckImmutable(updated, existing, "data");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("type"), document.Count("data"), Cell.Age(document, now)];
 
-    private static void CheckType(JsonObject document, JsonObject data, FieldErrors errors)
+    private static void CheckType(ObjectCheck document, JsonObject data)
     {
         switch (document.Text("type"))
         {
             case "kubernetes.io/service-account-token":
-                if (!document.TryGetText(out _, "metadata", "annotations", "kubernetes.io/service-account.name"))
+                if (!document.Value.TryGetText(out _, "metadata", "annotations", "kubernetes.io/service-account.name"))
                 {
-                    errors.Required("metadata.annotations[kubernetes.io/service-account.name]");
+                    document.ChildOrEmpty("metadata").Required(("annotations", "kubernetes.io/service-account.name"));
                 }
 
                 break;
             case "kubernetes.io/dockercfg":
-                RequireJson(data, ".dockercfg", errors);
+                RequireJson(document, ".dockercfg");
                 break;
             case "kubernetes.io/dockerconfigjson":
-                RequireJson(data, ".dockerconfigjson", errors);
+                RequireJson(document, ".dockerconfigjson");
                 break;
             case "kubernetes.io/basic-auth":
                 if (!data.Has("username") && !data.Has("password"))
                 {
-                    errors.Required("data[username]");
-                    errors.Required("data[password]");
+                    document.Required(("data", "username"));
+                    document.Required(("data", "password"));
                 }
 
                 break;
             case "kubernetes.io/ssh-auth":
-                Require(data, "ssh-privatekey", errors);
+                Require(document, "ssh-privatekey");
                 break;
             case "kubernetes.io/tls":
-                Require(data, "tls.crt", errors);
-                Require(data, "tls.key", errors);
+                Require(document, "tls.crt");
+                Require(document, "tls.key");
                 break;
         }
     }
 
-    private static bool Require(JsonObject data, string key, FieldErrors errors)
+    private static bool Require(ObjectCheck document, string key)
     {
-        if (data.Has(key)) return true;
-        errors.Required($"data[{key}]");
+        if (document.Value.At("data", key) is not null) return true;
+        document.Required(("data", key));
         return false;
     }
 
-    private static void RequireJson(JsonObject data, string key, FieldErrors errors)
+    private static void RequireJson(ObjectCheck document, string key)
     {
-        if (!Require(data, key, errors)) return;
+        if (!Require(document, key)) return;
         try
         {
-            using var document = JsonDocument.Parse(Convert.FromBase64String(data[key]!.ToString()));
+            using var parsed = JsonDocument.Parse(Convert.FromBase64String(document.Text("data", key)));
         }
         catch (Exception invalid) when (invalid is JsonException or FormatException)
         {
-            errors.Invalid($"data[{key}]", "\"<secret contents redacted>\"",
-                "must be the JSON of a docker configuration");
+            document.Invalid(("data", key), "<secret contents redacted>", "must be the JSON of a docker configuration");
         }
     }
 }

@@ -22,7 +22,7 @@ internal sealed class IpAddressRules()
         return [Cell.Name(document), string.Join('/', parts.Where(part => part.Length > 0))];
     }
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         document.ChildOrEmpty("metadata").Syntax("name", name => ValueSyntax.IpAddress(name)
             ?? (NetworkAddress.TryParse(name, out var address) && address.ToText() != name

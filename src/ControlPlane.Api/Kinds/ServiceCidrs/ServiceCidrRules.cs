@@ -20,7 +20,7 @@ internal sealed class ServiceCidrRules()
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), string.Join(',', document.Texts("spec", "cidrs")), Cell.Age(document, now)];
 
-    protected override void Check(ObjectCheck document)
+    internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
         spec.RequireSyntax("cidrs", text => ValueSyntax.Cidr(text)

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -24,32 +23,30 @@ internal sealed class EndpointSliceRules() : KindRules(hasGeneration: true)
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        var slice = ObjectCheck.Of(document, errors);
-        slice.Require("addressType");
-        slice.AtMost("endpoints", EndpointsMax);
-        slice.UniqueBy("ports", "name");
-        foreach (var port in slice.Items("ports")) EndpointsRules.ValidatePortNames(port);
+        document.Require("addressType");
+        document.AtMost("endpoints", EndpointsMax);
+        document.UniqueBy("ports", "name");
+        foreach (var port in document.Items("ports")) EndpointsRules.ValidatePortNames(port);
         // The controller copies addresses from pods and Endpoints, where they were validated.
-        var isCopy = slice.Text("metadata", "labels", "endpointslice.kubernetes.io/managed-by")
+        var isCopy = document.Text("metadata", "labels", "endpointslice.kubernetes.io/managed-by")
             == "endpointslice-controller.k8s.io";
-        foreach (var endpoint in slice.Items("endpoints"))
+        foreach (var endpoint in document.Items("endpoints"))
         {
             if (endpoint.Count("addresses") == 0) endpoint.Required("addresses", "must contain at least 1 address");
             endpoint.AtMost("addresses", 100);
-            if (!isCopy) endpoint.Syntax("addresses", AddressRuleOf(endpoint, slice.Text("addressType")));
+            if (!isCopy) endpoint.Syntax("addresses", AddressRuleOf(endpoint, document.Text("addressType")));
             EndpointsRules.ValidateNames(endpoint);
             ValidateHints(endpoint.Child("hints"), "forZones", ObjectNames.LabelValueProblem);
             ValidateHints(endpoint.Child("hints"), "forNodes", ObjectNames.Dns1123SubdomainProblem);
         }
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (updated.Text("addressType") == existing.Text("addressType")) return;
-        errors.Invalid("addressType", Fields.Show(updated.At("addressType")), "field is immutable");
+        updated.Invalid("addressType", "field is immutable");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)

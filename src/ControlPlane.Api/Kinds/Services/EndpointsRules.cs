@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -22,12 +21,12 @@ internal sealed class EndpointsRules : KindRules
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
         // Servers publish their advertised addresses here, which may be host names or loopback addresses.
         var isOfServers = document.Text("metadata", "namespace") == "default"
             && document.Text("metadata", "name") == "kubernetes";
-        foreach (var subset in ObjectCheck.Of(document, errors).Items("subsets"))
+        foreach (var subset in document.Items("subsets"))
         {
             if (subset.CountOf("addresses", "notReadyAddresses") == 0)
             {

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -80,16 +79,13 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors) =>
-        ServiceValidation.Validate(ObjectCheck.Of(document, errors).ChildOrEmpty("spec"));
+    internal override void Check(ObjectCheck document) => ServiceValidation.Validate(document.ChildOrEmpty("spec"));
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
-        LoadBalancerStatusValidation.Validate(ObjectCheck.Of(document, errors));
+    internal override void CheckStatus(ObjectCheck document) => LoadBalancerStatusValidation.Validate(document);
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        var (spec, before) = (ObjectCheck.Of(updated, errors).ChildOrEmpty("spec"), existing["spec"]);
+        var (spec, before) = (updated.ChildOrEmpty("spec"), existing["spec"]);
         if (before.Text("clusterIP").Length > 0 && spec.Text("type") != "ExternalName")
         {
             spec.Immutable(before, "clusterIP");

@@ -19,7 +19,7 @@ internal static class ServiceValidation
 
         if (isHeadless && type is "NodePort" or "LoadBalancer")
         {
-            spec.Invalid("clusterIPs[0]", "None", $"may not be set to 'None' for {type} services");
+            spec.Invalid(("clusterIPs", 0), "None", $"may not be set to 'None' for {type} services");
         }
 
         Ports(spec);

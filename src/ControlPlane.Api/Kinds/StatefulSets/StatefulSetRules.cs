@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -46,26 +45,24 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
         document["status"] = new JsonObject { ["replicas"] = 0, ["availableReplicas"] = 0 };
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        base.ValidateKind(document, errors);
-        var spec = document.Object("spec") ?? [];
-        Checks.NotNegative(spec["ordinals"], "start", "spec.ordinals", errors);
-        var check = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
-        if (check.Text("serviceName").Length > 0) check.Syntax("serviceName", ObjectNames.Dns1123LabelProblem);
-        ValidateClaims(check);
-        ValidateStrategy(spec.Object("updateStrategy") ?? [], errors);
+        base.Check(document);
+        var spec = document.ChildOrEmpty("spec");
+        spec.Child("ordinals")?.NotNegative("start");
+        if (spec.Text("serviceName").Length > 0) spec.Syntax("serviceName", ObjectNames.Dns1123LabelProblem);
+        ValidateClaims(spec);
+        ValidateStrategy(spec.ChildOrEmpty("updateStrategy"));
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = (updated.Object("spec") ?? [], existing.Object("spec") ?? []);
+        var (after, before) = (updated.Value.Object("spec") ?? [], existing.Object("spec") ?? []);
         var isFixed = after.Select(field => field.Key).Union(before.Select(field => field.Key)).Except(MutableFields)
             .All(field => JsonNode.DeepEquals(after[field], before[field]));
         if (isFixed) return;
-        errors.Forbidden("spec", "updates to statefulset spec for fields other than"
+        updated.Forbidden("spec", "updates to statefulset spec for fields other than"
             + $" {string.Join(", ", MutableFields[..^1].Select(field => $"'{field}'"))} and '{MutableFields[^1]}' are"
             + " forbidden");
     }
@@ -88,20 +85,18 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
         }
     }
 
-    private static void ValidateStrategy(JsonObject strategy, FieldErrors errors)
+    private static void ValidateStrategy(ObjectCheck strategy)
     {
-        const string Path = "spec.updateStrategy";
-        if (strategy.Object("rollingUpdate") is not { } limits) return;
+        if (strategy.Child("rollingUpdate") is not { } limits) return;
         if (strategy.Text("type") == "OnDelete")
         {
-            errors.Invalid(
-                $"{Path}.rollingUpdate", Fields.Show(limits), "only allowed for updateStrategy 'RollingUpdate'");
+            limits.Invalid("", limits.Value, "only allowed for updateStrategy 'RollingUpdate'");
             return;
         }
 
-        Checks.NotNegative(limits, "partition", $"{Path}.rollingUpdate", errors);
+        limits.NotNegative("partition");
         if (!limits.Has("maxUnavailable")) return;
-        if (Checks.CountOrPercentage(limits, "maxUnavailable", $"{Path}.rollingUpdate", errors) is not 0) return;
-        errors.Invalid($"{Path}.rollingUpdate.maxUnavailable", Fields.Show(limits["maxUnavailable"]), "cannot be 0");
+        if (limits.CountOrPercentage("maxUnavailable") is not 0) return;
+        limits.Invalid("maxUnavailable", "cannot be 0");
     }
 }

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -19,17 +18,12 @@ internal sealed class StorageClassRules : KindRules
         document.DefaultText("volumeBindingMode", "Immediate");
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (!document.TryGetText(out var provisioner, "provisioner")) errors.Required("provisioner");
-        else if (ObjectNames.QualifiedNameProblem(provisioner.ToLowerInvariant()) is { } problem)
-        {
-            errors.Invalid("provisioner", $"\"{provisioner}\"", problem);
-        }
-
-        Checks.OneOf(document, "reclaimPolicy", "", errors, "Delete", "Retain");
+        document.RequireSyntax("provisioner", name => ObjectNames.QualifiedNameProblem(name.ToLowerInvariant()));
+        document.OneOf("reclaimPolicy", "Delete", "Retain");
         var terms = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var term in ObjectCheck.Of(document, errors).Items("allowedTopologies"))
+        foreach (var term in document.Items("allowedTopologies"))
         {
             if (term.Require("matchLabelExpressions") && !terms.Add(term.Value.ToJsonString())) term.Duplicate("");
             term.UniqueBy("matchLabelExpressions", "key");
@@ -41,13 +35,12 @@ internal sealed class StorageClassRules : KindRules
         }
     }
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         foreach (var field in (ReadOnlySpan<string>)["parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"])
         {
-            if (JsonNode.DeepEquals(updated[field], existing[field])) continue;
-            errors.Forbidden(field, $"updates to {field} are forbidden.");
+            if (JsonNode.DeepEquals(updated.Value[field], existing[field])) continue;
+            updated.Forbidden(field, $"updates to {field} are forbidden.");
         }
     }
 

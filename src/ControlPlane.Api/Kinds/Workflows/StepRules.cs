@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -24,10 +23,10 @@ internal abstract class StepRules(int nameLengthMax) : KindRules(hasStatus: true
         }
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        if (document.Text("metadata", "name").Length > nameLengthMax) errors.TooLong("metadata.name", nameLengthMax);
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        document.Child("metadata")?.AtMost("name", nameLengthMax);
+        var spec = document.ChildOrEmpty("spec");
         if (spec.Count("steps") == 0) spec.Required("steps", "list at least one step with a name and a job");
         spec.AtMost("steps", StepsMax);
         if (spec.Count("steps") > StepsMax) return;
@@ -35,15 +34,15 @@ internal abstract class StepRules(int nameLengthMax) : KindRules(hasStatus: true
         var steps = spec.Value.Items("steps")
             .Select(step => new WorkflowStep { Name = step.Text("name"), After = [.. step.Texts("after")] }).ToList();
         var names = steps.ConvertAll(step => step.Name);
-        foreach (var step in spec.Items("steps")) Check(step, names);
-        if (!errors.Any && StepOrder.FindCycle(steps) is { } cycle)
+        foreach (var step in spec.Items("steps")) CheckStep(step, names);
+        if (!spec.HasErrors && StepOrder.FindCycle(steps) is { } cycle)
         {
-            errors.Invalid($"spec.steps[{names.IndexOf(cycle[0])}].after", $"\"{cycle[1]}\"",
+            spec.Items("steps").First(step => step.Text("name") == cycle[0]).Invalid("after", cycle[1],
                 $"the steps form a cycle ({string.Join(" after ", cycle)}); remove one of these dependencies");
         }
     }
 
-    private static void Check(ObjectCheck step, List<string> names)
+    private static void CheckStep(ObjectCheck step, List<string> names)
     {
         step.RequireSyntax("name", ObjectNames.Dns1123LabelProblem);
         step.AtMost("after", StepsMax);
@@ -59,6 +58,6 @@ internal abstract class StepRules(int nameLengthMax) : KindRules(hasStatus: true
         }
 
         if (step.Child("job") is not { } job) step.Required("job", "set it to the spec of a Job");
-        else JobSpecValidation.ValidateTemplate(job.Value, step.PathOf("job"), step.Errors);
+        else JobSpecValidation.ValidateTemplate(job);
     }
 }

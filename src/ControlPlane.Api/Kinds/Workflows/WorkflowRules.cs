@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
@@ -23,11 +22,11 @@ internal sealed class WorkflowRules() : StepRules(nameLengthMax: 52)
         spec.Default("failedRunsHistoryLimit", 3);
     }
 
-    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    internal override void Check(ObjectCheck document)
     {
-        base.ValidateKind(document, errors);
-        CronJobRules.CheckScheduleOptions(document, errors);
-        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        base.Check(document);
+        CronJobRules.CheckScheduleOptions(document);
+        var spec = document.ChildOrEmpty("spec");
         spec.NotNegative("successfulRunsHistoryLimit", "failedRunsHistoryLimit");
         try
         {

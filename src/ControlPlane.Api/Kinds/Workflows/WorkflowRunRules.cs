@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -17,13 +16,11 @@ internal sealed class WorkflowRunRules() : StepRules(nameLengthMax: 63)
         document.ObjectOrNew("spec").Default("attempt", 1);
     }
 
-    public override void ValidateCreate(JsonObject document, FieldErrors errors) =>
-        ObjectCheck.Of(document, errors).ChildOrEmpty("spec").Positive("attempt");
+    internal override void CheckCreate(ObjectCheck document) => document.ChildOrEmpty("spec").Positive("attempt");
 
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        var spec = ObjectCheck.Of(updated, errors).ChildOrEmpty("spec");
+        var spec = updated.ChildOrEmpty("spec");
         spec.Immutable(existing["spec"], "scheduledTime");
         if (!JsonNode.DeepEquals(spec.Value["steps"], existing.At("spec", "steps")))
         {

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Workloads;
 
@@ -15,59 +14,42 @@ internal static class GroupChecks
     ];
 
     /// <param name="group">A group's spec or a template.</param>
-    /// <param name="path">Its path in the document.</param>
-    public static void Validate(JsonObject group, GroupForm form, string path, FieldErrors errors)
+    public static void Validate(ObjectCheck group, GroupForm form)
     {
-        var policy = group.Object("schedulingPolicy") ?? [];
+        var policy = group.ChildOrEmpty("schedulingPolicy");
         if (policy.Has("basic") == policy.Has("gang"))
         {
-            errors.Invalid($"{path}.schedulingPolicy", Fields.Show(policy),
+            policy.Invalid("", policy.Value,
                 $"must have exactly one of basic: {{}} (each {form.Member} is scheduled independently)"
                     + $" and gang: {{{form.CountField}: N}}");
         }
 
-        if (policy.Object("gang") is { } gang)
+        if (policy.Child("gang") is { } gang) gang.Between(form.CountField, 1, int.MaxValue);
+        var constraints = group.ChildOrEmpty("schedulingConstraints");
+        if (constraints.Count("topology") > 1) constraints.Invalid("topology", "must have at most one key");
+        foreach (var constraint in constraints.Items("topology"))
         {
-            Checks.Between(gang, form.CountField, $"{path}.schedulingPolicy.gang", 1, int.MaxValue, errors);
+            if (constraint.Text("key").Length == 0) constraint.Required("key", "specify a node label key");
         }
 
-        var topologyPath = $"{path}.schedulingConstraints.topology";
-        if (group.Count("schedulingConstraints", "topology") > 1)
+        if (group.Value.Object("disruptionMode") is { } mode && mode.Has("single") == mode.Has("all"))
         {
-            errors.Invalid(topologyPath, Fields.Show(group.At("schedulingConstraints", "topology")!),
-                "must have at most one key");
-        }
-
-        foreach (var constraint in group.Items("schedulingConstraints", "topology"))
-        {
-            if (constraint.Text("key").Length == 0)
-            {
-                errors.Required($"{topologyPath}[0].key", "specify a node label key");
-            }
-        }
-
-        if (group.Object("disruptionMode") is { } mode && mode.Has("single") == mode.Has("all"))
-        {
-            errors.Invalid($"{path}.disruptionMode", Fields.Show(mode),
+            group.Invalid("disruptionMode", mode,
                 "must have exactly one of single: {} (preempted individually) and all: {} (preempted together)");
         }
 
-        if (group.Has("preemptionPolicy"))
-        {
-            Checks.OneOf(group, "preemptionPolicy", path, errors, "PreemptLowerPriority", "Never");
-        }
+        group.OneOf("preemptionPolicy", "PreemptLowerPriority", "Never");
     }
 
     /// <summary>Rejects all changes except to a gang's minimum size, which follows the workload's size.</summary>
     /// <param name="kind">The kind that must be recreated to make other changes.</param>
-    public static void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string path, string kind, FieldErrors errors)
+    public static void ValidateUpdate(ObjectCheck updated, JsonObject existing, string kind)
     {
         var remedy = $"may not be changed in an update; create a new {kind}.";
-        if (IsGang(updated) != IsGang(existing)) errors.Forbidden($"{path}.schedulingPolicy", remedy);
+        if (IsGang(updated.Value) != IsGang(existing)) updated.Forbidden("schedulingPolicy", remedy);
         foreach (var field in ImmutableFields)
         {
-            if (!JsonNode.DeepEquals(updated[field], existing[field])) errors.Forbidden($"{path}.{field}", remedy);
+            if (!JsonNode.DeepEquals(updated.Value[field], existing[field])) updated.Forbidden(field, remedy);
         }
     }
 

@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
@@ -30,7 +31,7 @@ public class KindRulesTests
         var fact = Facts("defaulting").Single(fact => fact["case"]!.ToString() == name);
         var (rules, document) = Created(fact);
         var errors = new FieldErrors();
-        rules.Validate(document, errors);
+        rules.CheckWithTypes(ObjectCheck.Of(document, errors));
         Assert.Empty(errors.All);
         var expected = (JsonObject)fact["stored"]!.DeepClone();
         RemoveAdmittedFields(expected);
@@ -58,7 +59,7 @@ public class KindRulesTests
         var fact = Facts("refusals").Single(fact => fact["case"]!.ToString() == name);
         var (rules, document) = Created(fact);
         var errors = new FieldErrors();
-        rules.Validate(document, errors);
+        rules.CheckWithTypes(ObjectCheck.Of(document, errors));
         Assert.Equal(
             fact["causes"]!.AsArray().Select(cause => $"{cause!["field"]}: {cause["reason"]}: {cause["message"]}"),
             errors.All.Select(error => $"{error.Field}: {error.Reason}: {error.Message}"));
@@ -106,7 +107,7 @@ public class KindRulesTests
         var job = Example("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{}}}}""");
         job["spec"]!["managedBy"] = manager;
         var errors = new FieldErrors();
-        KindTable.RulesOf(Job.Resource).Validate(job, errors);
+        KindTable.RulesOf(Job.Resource).CheckWithTypes(ObjectCheck.Of(job, errors));
         var found = errors.All.Where(error => error.Field == "spec.managedBy").ToList();
         if (rejection is null) Assert.Empty(found);
         else Assert.StartsWith(rejection, Assert.Single(found) is { } error ? $"{error.Field}: {error.Message}" : "");
@@ -123,7 +124,8 @@ public class KindRulesTests
         var existing = Example("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{}}},"status":{"startTime":"2026-01-02T03:04:05Z"}}""");
         var updated = new JsonObject { ["metadata"] = new JsonObject { ["name"] = "j" }, ["spec"] = JsonNode.Parse(spec) };
         Assert.Equal(rejection,
-            Rejection(errors => KindTable.RulesOf(Job.Resource).ValidateUpdate(updated, existing, null, errors)));
+            Rejection(errors => KindTable.RulesOf(Job.Resource)
+                .CheckUpdate(ObjectCheck.Of(updated, errors), existing, null)));
     }
 
     [Theory]
@@ -135,7 +137,8 @@ public class KindRulesTests
     {
         var existing = Example("""{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"b"}],"nodeName":"n"}}""");
         var updated = new JsonObject { ["metadata"] = new JsonObject { ["name"] = "p" }, ["spec"] = JsonNode.Parse(spec) };
-        var seen = Rejection(errors => KindTable.RulesOf(Pod.Resource).ValidateUpdate(updated, existing, null, errors));
+        var seen = Rejection(errors => KindTable.RulesOf(Pod.Resource)
+            .CheckUpdate(ObjectCheck.Of(updated, errors), existing, null));
         if (rejection is null) Assert.Null(seen);
         else Assert.StartsWith(rejection, seen);
     }
@@ -180,7 +183,7 @@ public class KindRulesTests
         var rules = KindTable.RulesOf(resource);
         rules.Default(document);
         rules.PrepareForCreate(document, new WriteContext(Now, "u", "me"));
-        Assert.Equal(rejection, Rejection(errors => rules.Validate(document, errors)));
+        Assert.Equal(rejection, Rejection(errors => rules.CheckWithTypes(ObjectCheck.Of(document, errors))));
     }
 
     [Fact]
@@ -197,7 +200,8 @@ public class KindRulesTests
         var existing = Example("""{"metadata":{"name":"c"},"immutable":true,"data":{"a":"1"}}""");
         var updated = Example("""{"metadata":{"name":"c"},"immutable":true,"data":{"a":"2"}}""");
         Assert.Equal("data: Forbidden: field is immutable when `immutable` is set",
-            Rejection(errors => KindTable.RulesOf(ConfigMap.Resource).ValidateUpdate(updated, existing, null, errors)));
+            Rejection(errors => KindTable.RulesOf(ConfigMap.Resource)
+                .CheckUpdate(ObjectCheck.Of(updated, errors), existing, null)));
     }
 
     [Theory]

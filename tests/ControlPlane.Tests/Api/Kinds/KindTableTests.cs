@@ -8,6 +8,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 using ControlPlane.Api.Views;
 
@@ -30,7 +31,7 @@ public sealed class KindTableTests
         var document = (JsonObject)JsonNode.Parse("""{"metadata":{"name":"toy"},"spec":{"wheels":-1}}""")!;
         Toy.Rules.Default(document);
         var errors = new FieldErrors();
-        Toy.Rules.Validate(document, errors);
+        Toy.Rules.CheckWithTypes(ObjectCheck.Of(document, errors));
         Assert.Equal("spec.wheels", Assert.Single(errors.All).Field);
         Assert.Equal("red", document.Deserialize(ToyKind.TypeInfo)!.Spec.Colour);
         Assert.Equal("toy", Toy.Rules.Cells(document, default)[0].Text);
@@ -77,8 +78,7 @@ internal sealed class ToyRules : KindRules
 {
     public override void Default(JsonObject document) => document.ObjectOrNew("spec").DefaultText("colour", "red");
 
-    public override void Validate(JsonObject document, FieldErrors errors) =>
-        Checks.NotNegative(document["spec"], "wheels", "spec", errors);
+    internal override void Check(ObjectCheck document) => document.ChildOrEmpty("spec").NotNegative("wheels");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), "Healthy", "ok", ""];

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
@@ -85,7 +86,7 @@ public sealed class NetworkKindsTests
         var document = new JsonObject { ["spec"] = JsonNode.Parse(spec) };
         rules.Default(document);
         var errors = new FieldErrors();
-        rules.Validate(document, errors);
+        rules.CheckWithTypes(ObjectCheck.Of(document, errors));
         return errors.Any ? string.Join('\n', errors.All.Select(error => $"{error.Field}: {error.Message}")) : null;
     }
 }

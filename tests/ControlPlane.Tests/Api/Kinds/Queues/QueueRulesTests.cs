@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Kinds.Queues;
 
@@ -22,7 +23,7 @@ public sealed class QueueRulesTests
     public void An_invalid_spec_is_rejected_with_a_fix(string spec, string expected)
     {
         var errors = new FieldErrors();
-        new QueueRules().Validate(Queue("q", spec), errors);
+        new QueueRules().Check(ObjectCheck.Of(Queue("q", spec), errors));
         var error = Assert.Single(errors.All);
         Assert.Equal(expected, $"{error.Field}: {error.Message}");
     }
