@@ -174,6 +174,12 @@ public class KindRules
     /// <summary>Applies each <see cref="TypeWarning"/> to an object of the kind. Set by the kind table.</summary>
     internal Action<JsonObject, ICollection<string>>? TypeWarnings { get; set; }
 
+    /// <summary>
+    /// The path of the kind's pod templates, or null if it has none. <c>[]</c> selects each item of a list. Pod
+    /// Security and the other pod checks of admission apply to these templates.
+    /// </summary>
+    public virtual string? PodTemplatePath => null;
+
     /// <summary>Whether a PUT creates the object if it does not exist.</summary>
     public virtual bool IsCreatedByPut => false;
 

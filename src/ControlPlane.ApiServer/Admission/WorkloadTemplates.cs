@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Admission;
@@ -7,27 +8,14 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>Finds the pod templates in the built-in kinds.</summary>
 internal static class WorkloadTemplates
 {
-    private const string Steps = "spec.steps";
-
-    public static bool ExistIn(ResourceDescriptor resource) => PathOf(resource) is not null;
+    public static bool ExistIn(ResourceDescriptor resource) => KindTable.RulesOf(resource).PodTemplatePath is not null;
 
     /// <summary>Returns each template with its field path.</summary>
     public static IEnumerable<(string Path, JsonObject Pod)> Of(JsonObject document, ResourceDescriptor resource) =>
-        PathOf(resource) switch
-        {
-            null => [],
-            Steps => document.Items("spec", "steps")
-                .Select((step, index) => ($"{Steps}[{index}].job.template", step.Object("job", "template") ?? [])),
-            var path => [(path, document.Object(path.Split('.')) ?? [])],
-        };
+        KindTable.RulesOf(resource).PodTemplatePath is { } path ? Find(document, path, "") : [];
 
-    private static string? PathOf(ResourceDescriptor resource) => resource.QualifiedName switch
-    {
-        "podtemplates" => "template",
-        "cronjobs.batch" => "spec.jobTemplate.spec.template",
-        "replicationcontrollers" or "replicasets.apps" or "deployments.apps" or "statefulsets.apps"
-            or "daemonsets.apps" or "jobs.batch" => "spec.template",
-        "workflows.controlplane.dev" or "workflowruns.controlplane.dev" => Steps,
-        _ => null,
-    };
+    private static IEnumerable<(string Path, JsonObject Pod)> Find(JsonObject owner, string path, string prefix) =>
+        path.Split("[].", 2) is [var list, var rest]
+            ? owner.Items(list.Split('.')).SelectMany((item, index) => Find(item, rest, $"{prefix}{list}[{index}]."))
+            : [(prefix + path, owner.Object(path.Split('.')) ?? [])];
 }

@@ -14,6 +14,8 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
     // A Job's name is the CronJob's plus "-" and ten digits, and must fit in a 63-character label value.
     private const int NameLengthMax = 52;
 
+    public override string PodTemplatePath => "spec.jobTemplate.spec.template";
+
     public override void Default(JsonObject document)
     {
         var spec = document.ObjectOrNew("spec");

@@ -13,6 +13,8 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     private const string ControllerUid = "batch.kubernetes.io/controller-uid";
     private const string JobName = "batch.kubernetes.io/job-name";
 
+    public override string PodTemplatePath => "spec.template";
+
     public override bool LeavesDependents => true;
 
     public override string DeletionWarning =>

@@ -12,6 +12,8 @@ internal abstract class StepRules(int nameLengthMax) : KindRules(hasStatus: true
     // A run holds all steps, and is rewritten whenever one starts or ends.
     private const int StepsMax = 200;
 
+    public override string PodTemplatePath => "spec.steps[].job.template";
+
     public override void Default(JsonObject document)
     {
         foreach (var step in document.Items("spec", "steps"))

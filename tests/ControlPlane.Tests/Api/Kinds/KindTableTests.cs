@@ -43,6 +43,21 @@ public sealed class KindTableTests
         foreach (var row in KindTable.Rows) CheckRow(row);
     }
 
+    [Fact]
+    public void Every_pod_template_in_a_schema_is_named_by_the_rules_of_its_kind()
+    {
+        Assert.All(KindTable.Rows.Where(row => row.Resource.Kind.Kind != "Pod"), row => Assert.Equal(
+            row.Rules.PodTemplatePath is { } path ? [$".{path}.spec"] : [],
+            PodSpecsIn(SchemaCatalog.BuiltIn.Of(row.Resource), "", []).ToList()));
+
+        static IEnumerable<string> PodSpecsIn(SchemaNode type, string path, string?[] ancestors) =>
+            type.Name == "io.k8s.api.core.v1.PodSpec" ? [path]
+            : type.Element is { } element ? PodSpecsIn(element.Node, $"{path}[]", ancestors)
+            : type.Name is not null && ancestors.Contains(type.Name) ? []
+            : type.OrderedFields.SelectMany(
+                field => PodSpecsIn(field.Node, $"{path}.{field.Name}", [.. ancestors, type.Name]));
+    }
+
     // Checks that the view matches the row's kind and that there is one cell per column.
     private static void CheckRow(KindRow row)
     {
