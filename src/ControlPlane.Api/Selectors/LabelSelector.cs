@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Selectors;
 
@@ -93,14 +94,7 @@ public sealed class LabelSelector
         ImmutableArray<string> values = expression["values"] is JsonArray array
             ? [.. array.Select(item => item.Text())] : [];
         var operatorName = expression.Text("operator");
-        LabelOperator? @operator = operatorName switch
-        {
-            "In" => LabelOperator.In,
-            "NotIn" => LabelOperator.NotIn,
-            "Exists" => LabelOperator.Exists,
-            "DoesNotExist" => LabelOperator.DoesNotExist,
-            _ => null,
-        };
+        var @operator = LabelRequirement.ParseOperator(operatorName, isForNodes: false);
         if (@operator is null)
         {
             throw ApiErrors.BadRequest(

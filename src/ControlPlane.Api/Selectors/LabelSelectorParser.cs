@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Selectors;
 

@@ -77,17 +77,6 @@ public sealed record LabelSelectorRequirement(
 {
     public ImmutableArray<string> Values { get => field.IsDefault ? [] : field; init; } = Values;
 
-    public bool Matches(IReadOnlyDictionary<string, string>? labels)
-    {
-        string? value = null;
-        var isPresent = labels is not null && labels.TryGetValue(Key, out value);
-        return Operator switch
-        {
-            "In" => isPresent && Values.Contains(value!),
-            "NotIn" => !isPresent || !Values.Contains(value!),
-            "Exists" => isPresent,
-            "DoesNotExist" => !isPresent,
-            _ => false,
-        };
-    }
+    public bool Matches(IReadOnlyDictionary<string, string>? labels) => LabelRequirement.Evaluate(
+        LabelRequirement.ParseOperator(Operator, isForNodes: false), Values, labels?.GetValueOrDefault(Key));
 }

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Nodes;
@@ -93,12 +92,5 @@ internal static class NodeTaints
         }
 
         return null;
-    }
-
-    public static bool Tolerates(Toleration toleration, Taint taint)
-    {
-        if (!string.IsNullOrEmpty(toleration.Effect) && toleration.Effect != taint.Effect) return false;
-        if (!string.IsNullOrEmpty(toleration.Key) && toleration.Key != taint.Key) return false;
-        return toleration.Operator == "Exists" || (toleration.Value ?? "") == (taint.Value ?? "");
     }
 }

@@ -54,7 +54,7 @@ internal static class TaintEviction
     private static DateTimeOffset? EvictionTimeOf(Pod pod, Taint taint, NodeOptions options)
     {
         var added = taint.TimeAdded!.Value;
-        var matching = pod.Spec.Tolerations.Where(toleration => NodeTaints.Tolerates(toleration, taint)).ToList();
+        var matching = pod.Spec.Tolerations.Where(toleration => toleration.Tolerates(taint)).ToList();
         // Admission adds default tolerations for not-ready and unreachable nodes. Give a pod that lacks them the same
         // period.
         if (matching.Count == 0)

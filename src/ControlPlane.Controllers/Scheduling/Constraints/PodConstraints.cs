@@ -13,9 +13,9 @@ internal static class PodConstraints
         RequiredTerms = spec.Affinity?.NodeAffinity?.RequiredDuringSchedulingIgnoredDuringExecution is { } required
             ? TermsOf(required)
             : [],
-        Tolerations = [.. spec.Tolerations.Select(toleration => new ControlPlane.Scheduler.Constraints.Toleration(
-            toleration.Key ?? "", toleration.Operator == "Exists", toleration.Value
-                ?? "", NodeConverter.EffectOf(toleration.Effect)))],
+        Tolerations = [.. spec.Tolerations.Where(IsKnown).Select(toleration => new Scheduler.Constraints.Toleration(
+            toleration.Key ?? "", toleration.Operator == "Exists", toleration.Value ?? "",
+            NodeConverter.EffectOf(toleration.Effect)))],
         SpreadLabels = [.. spec.TopologySpreadConstraints
             .Where(spread => spread.WhenUnsatisfiable == "DoNotSchedule").Select(spread => spread.TopologyKey)],
     };
@@ -26,6 +26,11 @@ internal static class PodConstraints
 
     public static NodeTerm TermOf(NodeSelectorTerm term) =>
         new(Requirements(term.MatchExpressions), Requirements(term.MatchFields));
+
+    // An unknown operator or effect tolerates nothing. An object stored under weaker validation can have one.
+    private static bool IsKnown(Api.Kinds.Pods.Toleration toleration) =>
+        toleration.Operator is null or "" or "Equal" or "Exists"
+        && (toleration.Effect is null or "" || NodeConverter.EffectOf(toleration.Effect) is not null);
 
     private static ImmutableArray<NodeRequirement> Requirements(ImmutableArray<NodeSelectorRequirement> requirements) =>
         [.. requirements.Select(requirement => new NodeRequirement(
