@@ -1,15 +1,15 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Frameworks;
 
-/// <summary>
-/// A scheduler that places its own pods. It receives each <see cref="Offer"/> from its namespace's queue.
-/// </summary>
+/// <summary>A scheduler that places its own pods. It receives offers from the queue of its namespace.</summary>
+[OwnKind("frameworks", Columns = ["Queue", "State", "Share", "Offers:integer", "Tasks:integer", "Age", "Message:wide"])]
 public sealed record Framework : IResource<Framework>
 {
     /// <summary>The label with the framework's name, on its offers and tasks.</summary>
@@ -32,12 +32,16 @@ public sealed record Framework : IResource<Framework>
     public FrameworkStatus Status { get; init => field = value ?? new(); } = new();
 }
 
+/// <summary>The offers that the framework wants.</summary>
 public sealed record FrameworkSpec
 {
-    /// <summary>The desired number of unfinished tasks. Offers are made while there are fewer.</summary>
+    /// <summary>
+    /// The desired number of unfinished tasks. Offers are made while there are fewer, so 0 suppresses them. Defaults to
+    /// 1.
+    /// </summary>
     public int Tasks { get; init; }
 
-    /// <summary>The requests of one task, or with <see cref="WholeNode"/> the smallest useful offer.</summary>
+    /// <summary>The requests of one task, such as cpu: 2. With wholeNode, the smallest useful offer.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Resources { get; init; }
 
@@ -47,25 +51,29 @@ public sealed record FrameworkSpec
     /// <summary>Whether an offer includes all CPU, memory and ephemeral storage that is free on its node.</summary>
     public bool? WholeNode { get; init; }
 
+    /// <summary>The labels that an offered node must have.</summary>
     public IReadOnlyDictionary<string, string>? NodeSelector { get; init; }
 
+    /// <summary>The taints that an offered node may have. Tasks need their own tolerations.</summary>
     public ImmutableArray<Toleration> Tolerations { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>An arbitrary string. Changing it makes declined nodes eligible again.</summary>
     public string? ReviveToken { get; init; }
 }
 
+/// <summary>The framework's queue, share, offers and tasks.</summary>
 public sealed record FrameworkStatus
 {
+    /// <summary>The queue of its namespace.</summary>
     public string? Queue { get; init; }
 
-    /// <summary><c>Active</c>, <c>Idle</c>, <c>Waiting</c> or <c>BackOff</c>.</summary>
+    /// <summary>Active with open offers, Idle if it wants none, Waiting if none can be made, or BackOff.</summary>
     public string? State { get; init; }
 
-    /// <summary>The reason why it gets no offers, or null.</summary>
+    /// <summary>The reason why it gets no offers.</summary>
     public string? Message { get; init; }
 
-    /// <summary>The dominant share of its tasks and offers, such as <c>24.2%</c>.</summary>
+    /// <summary>The dominant share of its tasks and offers.</summary>
     public string? Share { get; init; }
 
     /// <summary>The number of open offers.</summary>

@@ -1,13 +1,19 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Frameworks;
 
-/// <summary>Capacity on one node that the scheduler holds for a <see cref="Framework"/> (ADR 97).</summary>
+/// <summary>
+/// Capacity on one node that the scheduler holds for a framework. Accept or decline it with a POST to its response
+/// subresource.
+/// </summary>
+/// <remarks>See ADR 97.</remarks>
+[OwnKind("offers", IsReadOnly = true, Columns = ["Framework", "Node", "CPU", "Memory", "Pods", "Ports", "Age"])]
 public sealed record Offer : IResource<Offer>
 {
     /// <summary>The annotation that names the offer with which a pod was created.</summary>
@@ -40,39 +46,49 @@ public sealed record Offer : IResource<Offer>
         Quantity.TryParse(Spec.Resources?.GetValueOrDefault(resource) ?? "0", out var amount) ? amount : default;
 }
 
+/// <summary>The offered capacity.</summary>
 public sealed record OfferSpec
 {
+    /// <summary>The name of the Framework.</summary>
     public string Framework { get; init => field = value ?? ""; } = "";
 
+    /// <summary>The node on which the tasks run.</summary>
     public string NodeName { get; init => field = value ?? ""; } = "";
 
+    /// <summary>The labels of that node.</summary>
     public IReadOnlyDictionary<string, string>? NodeLabels { get; init; }
 
-    /// <summary>The total for all tasks, including <c>pods</c>.</summary>
+    /// <summary>The total for all tasks, including their maximum number as pods.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Resources { get; init; }
 
+    /// <summary>The host ports that the tasks may use.</summary>
     public ImmutableArray<PortRange> HostPorts { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>The indexes of the offered GPUs, such as <c>0,3</c>, or null.</summary>
+    /// <summary>The indexes of the offered GPUs, such as 0,3.</summary>
     public string? Gpus { get; init; }
 
+    /// <summary>The deadline for a response. The offer can be rescinded earlier.</summary>
     public DateTimeOffset ExpiresAt { get; init; }
 }
 
-/// <summary>The framework's response. The scheduler deletes an offer once it has seen this.</summary>
+/// <summary>The framework's response.</summary>
+/// <remarks>The scheduler deletes an offer once it has seen this.</remarks>
 public sealed record OfferStatus
 {
-    /// <summary><c>Accepted</c> or <c>Declined</c>. Null while the offer is open.</summary>
+    /// <summary>Accepted or Declined. Absent while the offer is open.</summary>
     public string? Phase { get; init; }
 
     /// <summary>The number of tasks that were created.</summary>
     public int? Tasks { get; init; }
 
+    /// <summary>The time during which the node is not offered again.</summary>
     public int? RefuseSeconds { get; init; }
 }
 
 /// <summary>A range of ports that includes both ends.</summary>
+/// <param name="Begin">The first port.</param>
+/// <param name="End">The last port.</param>
 public sealed record PortRange(int Begin = 0, int End = 0)
 {
     public IEnumerable<int> Ports() => Enumerable.Range(Begin, Math.Clamp(End - Begin + 1, 0, ushort.MaxValue));

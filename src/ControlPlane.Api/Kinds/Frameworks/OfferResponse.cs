@@ -1,17 +1,21 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Frameworks;
 
-/// <summary>Accepts or declines an offer. The body of a POST to <c>offers/NAME/response</c>.</summary>
+/// <summary>Accepts or declines an offer.</summary>
+/// <remarks>The body of a POST to <c>offers/NAME/response</c>.</remarks>
 /// <param name="Pods">The tasks, which are all created or not at all. None declines the offer.</param>
 /// <param name="RefuseSeconds">
 /// The time during which the node is not offered again. Defaults to 5 for a decline, and 0 otherwise.
 /// </param>
-public sealed record OfferResponse(IReadOnlyList<JsonObject> Pods, int? RefuseSeconds = null)
+[OwnKind($"offers/{Subresource}")]
+public sealed record OfferResponse(
+    [property: Field(Schema = "io.k8s.api.core.v1.Pod")] IReadOnlyList<JsonObject> Pods, int? RefuseSeconds = null)
 {
     public const string Subresource = "response";
 

@@ -1,12 +1,15 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ImageTags;
 
-/// <summary>An image in the cluster's registry. It protects the image's blobs from GC (ADR 104).</summary>
+/// <summary>An image in the cluster's registry. A push creates it, and deleting it deletes the image.</summary>
+/// <remarks>It protects the image's blobs from GC (ADR 104).</remarks>
+[OwnKind("imagetags", IsReadOnly = true, Columns = ["Repository", "Tag", "Size", "Updated", "Digest:wide"])]
 public sealed record ImageTag : IResource<ImageTag>
 {
     /// <summary>The registry's host in image names. It is never resolved: clients connect to a server.</summary>
@@ -21,12 +24,16 @@ public sealed record ImageTag : IResource<ImageTag>
     public ImageTagSpec Spec { get; init => field = value ?? new(); } = new();
 }
 
+/// <summary>The image's name and content.</summary>
 public sealed record ImageTagSpec
 {
-    /// <summary>The repository without the namespace.</summary>
+    /// <summary>The repository, without the namespace.</summary>
     public string Repository { get; init => field = value ?? ""; } = "";
 
-    /// <summary>Null if the image was pushed by digest, or its tag has moved to another image.</summary>
+    /// <summary>
+    /// Absent if the image was pushed by digest or its tag has moved. It is then deleted once no object in the
+    /// namespace refers to its digest.
+    /// </summary>
     public string? Tag { get; init; }
 
     /// <summary>The digest of the manifest or index.</summary>
@@ -35,6 +42,7 @@ public sealed record ImageTagSpec
     /// <summary>The digests of all of the image's manifests, configurations and layers.</summary>
     public ImmutableArray<string> Blobs { get; init => field = value.IsDefault ? [] : value; } = [];
 
+    /// <summary>The total size of the blobs, some of which other images may share.</summary>
     public long SizeBytes { get; init; }
 
     /// <summary>When the image was pushed or lost its tag.</summary>

@@ -1,11 +1,16 @@
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Queues;
 
-/// <summary>A share of the cluster's capacity for the pods of one or more namespaces.</summary>
+/// <summary>
+/// A share of the cluster's capacity, for the pods of all namespaces whose controlplane.dev/queue label names it.
+/// </summary>
+[OwnKind("queues", IsNamespaced = false, Status = typeof(QueueStatus),
+    Columns = ["Parent", "Tier", "Weight:integer", "Share", "Entitled", "Running", "Waiting", "Age"])]
 public sealed record Queue : IResource<Queue>
 {
     /// <summary>The label that assigns a namespace to a queue.</summary>
@@ -23,22 +28,25 @@ public sealed record Queue : IResource<Queue>
     public QueueSpec Spec { get; init => field = value ?? new(); } = new();
 }
 
+/// <summary>The queue's capacity relative to other queues.</summary>
 public sealed record QueueSpec
 {
-    /// <summary>The parent queue, or null for a top-level queue.</summary>
+    /// <summary>The queue whose capacity this one shares with its siblings. If empty, the whole cluster.</summary>
     public string? Parent { get; init; }
 
-    /// <summary>The queue's weight relative to its siblings. Defaults to 1.</summary>
+    /// <summary>The queue's weight relative to its siblings. Weight 2 gets twice as much as weight 1.</summary>
     public int? Weight { get; init; }
 
-    /// <summary><c>production</c>, <c>standard</c> or <c>preemptible</c>. Defaults to the parent's tier.</summary>
+    /// <summary>
+    /// production is scheduled first, then standard, then preemptible. Defaults to the parent's tier, or standard.
+    /// </summary>
     public string? Tier { get; init; }
 
-    /// <summary>The guaranteed quantities, by resource name.</summary>
+    /// <summary>The capacity that the queue gets before the rest is shared, such as cpu: 4.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Guarantee { get; init; }
 
-    /// <summary>The maximum quantities, by resource name.</summary>
+    /// <summary>The maximum that the queue and its descendants may use, such as cpu: 8.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Limit { get; init; }
 
@@ -46,9 +54,31 @@ public sealed record QueueSpec
     public bool? Borrowing { get; init; }
 
     /// <summary>
-    /// The maximum number of pods that may be scheduled ahead of a pod that is hard to fit. Defaults to 0.
+    /// The number of pending pods that may be scheduled ahead of one that would waste much of a GPU. Defaults to 0.
     /// </summary>
     public int? Overtaking { get; init; }
+}
+
+/// <summary>The queue's usage, entitlement and pending demand.</summary>
+internal sealed record QueueStatus
+{
+    /// <summary>The resources used by its pods, including those of descendant queues.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Used { get; init; }
+
+    /// <summary>The requests of its unscheduled pods.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Waiting { get; init; }
+
+    /// <summary>The queue's dominant share: the largest fraction of any cluster resource that its pods use.</summary>
+    public string? Share { get; init; }
+
+    /// <summary>The share that the queue would have if all pods were rescheduled.</summary>
+    public string? Entitlement { get; init; }
+
+    /// <summary>The requests of pods that are pending only because the queue has reached its limit.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? HeldBack { get; init; }
 }
 
 [JsonSerializable(typeof(Queue))]

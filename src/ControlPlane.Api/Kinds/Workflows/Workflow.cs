@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schedules;
@@ -10,7 +11,10 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Workflows;
 
-/// <summary>Jobs that depend on each other. Each execution of them is a <see cref="WorkflowRun"/>.</summary>
+/// <summary>Jobs that depend on each other, run on a schedule or on demand.</summary>
+/// <remarks>Each execution is a <see cref="WorkflowRun"/>.</remarks>
+[OwnKind("workflows",
+    Columns = ["Steps:integer", "Schedule", "Suspend", "Active:integer", "Last Schedule", "Age", "Next Runs:wide"])]
 public sealed record Workflow : IResource<Workflow>
 {
     /// <summary>The label with the workflow's name, on its runs.</summary>
@@ -54,50 +58,67 @@ public sealed record Workflow : IResource<Workflow>
     };
 }
 
+/// <summary>The steps, and when to run them.</summary>
 public sealed record WorkflowSpec
 {
-    /// <summary>A cron schedule or an ISO 8601 repeating interval. Null if runs are only started on demand.</summary>
+    /// <summary>
+    /// A cron schedule, or an ISO 8601 repeating interval such as R/2026-01-01T00:00:00Z/PT2H. Without it, runs start
+    /// only on demand.
+    /// </summary>
     public string? Schedule { get; init; }
 
-    /// <inheritdoc cref="CronJobSpec.TimeZone"/>
+    /// <summary>The IANA time zone of the schedule. Defaults to UTC.</summary>
     public string? TimeZone { get; init; }
 
-    /// <inheritdoc cref="CronJobSpec.StartingDeadlineSeconds"/>
+    /// <summary>A scheduled run that is later than this does not start.</summary>
     public long? StartingDeadlineSeconds { get; init; }
 
-    /// <inheritdoc cref="CronJobSpec.ConcurrencyPolicy"/>
+    /// <summary>What a scheduled run does while another run is active. Defaults to Allow.</summary>
+    [Field(OneOf = ["Allow", "Forbid", "Replace"])]
     public string? ConcurrencyPolicy { get; init; }
 
+    /// <summary>Whether the schedule is paused.</summary>
     public bool? Suspend { get; init; }
 
+    /// <summary>The number of succeeded runs to keep. Defaults to 3.</summary>
     public int? SuccessfulRunsHistoryLimit { get; init; }
 
+    /// <summary>The number of failed runs to keep. Defaults to 3.</summary>
     public int? FailedRunsHistoryLimit { get; init; }
 
+    /// <summary>The steps, at most 200.</summary>
     public ImmutableArray<WorkflowStep> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
+/// <summary>A Job and its dependencies.</summary>
 public sealed record WorkflowStep
 {
+    /// <summary>A DNS label that is unique among the steps.</summary>
     public string Name { get; init => field = value ?? ""; } = "";
 
-    /// <summary>The steps that must have ended first.</summary>
+    /// <summary>The names of the steps that must have ended first.</summary>
     public ImmutableArray<string> After { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>The results that they need: <c>AllSucceeded</c>, <c>AnyFailed</c> or <c>AllEnded</c>.</summary>
+    /// <summary>The results that those steps need, or else this one is skipped. Defaults to AllSucceeded.</summary>
+    [Field(OneOf = ["AllEnded", "AllSucceeded", "AnyFailed"])]
     public string? When { get; init; }
 
-    /// <summary>A Job's spec, as raw JSON so that no field is lost.</summary>
+    /// <summary>The spec of the step's Job. Its restartPolicy defaults to Never.</summary>
+    /// <remarks>Raw JSON, so that no field is lost.</remarks>
+    [Field(Schema = "io.k8s.api.batch.v1.JobSpec")]
     public JsonElement? Job { get; init; }
 }
 
+/// <summary>A summary of the runs.</summary>
 public sealed record WorkflowStatus
 {
     /// <summary>The number of unfinished runs.</summary>
     public int Active { get; init; }
 
+    /// <summary>The scheduled time of the latest run.</summary>
     public DateTimeOffset? LastScheduleTime { get; init; }
 
+    /// <summary>The time at which a run last succeeded.</summary>
     public DateTimeOffset? LastSuccessfulTime { get; init; }
 }
 

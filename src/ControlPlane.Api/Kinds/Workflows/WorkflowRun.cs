@@ -1,12 +1,15 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Workflows;
 
-/// <summary>One execution of a workflow's steps. Its status is the record of what has run (ADR 107).</summary>
+/// <summary>One execution of a workflow's steps.</summary>
+/// <remarks>Its status is the record of what has run (ADR 107).</remarks>
+[OwnKind("workflowruns", Columns = ["Status", "Steps", "Duration", "Age", "Message"])]
 public sealed record WorkflowRun : IResource<WorkflowRun>
 {
     /// <summary>The labels with the names of the run and of the step, on Jobs and pods.</summary>
@@ -27,49 +30,60 @@ public sealed record WorkflowRun : IResource<WorkflowRun>
     public bool IsFinished => Status.Attempt == Spec.Attempt && Status.Phase is "Succeeded" or "Failed";
 }
 
+/// <summary>The steps to run.</summary>
 public sealed record WorkflowRunSpec
 {
-    /// <summary>Starts at 1. Incrementing it repeats the failed steps and those after them.</summary>
+    /// <summary>Starts at 1. Incrementing it on a failed run repeats the failed steps and those after them.</summary>
     public int? Attempt { get; init; }
 
-    /// <summary>Null for a run that was started on demand.</summary>
+    /// <summary>The time in the schedule, unless the run was started on demand.</summary>
     public DateTimeOffset? ScheduledTime { get; init; }
 
+    /// <summary>The steps. Immutable.</summary>
     public ImmutableArray<WorkflowStep> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
+/// <summary>The results so far.</summary>
 public sealed record WorkflowRunStatus
 {
     /// <summary>The attempt that this status describes.</summary>
     public int? Attempt { get; init; }
 
-    /// <summary><c>Running</c>, <c>Succeeded</c> or <c>Failed</c>.</summary>
+    /// <summary>Running, Succeeded or Failed.</summary>
     public string? Phase { get; init; }
 
+    /// <summary>The steps that failed or cannot start, with the causes.</summary>
     public string? Message { get; init; }
 
+    /// <summary>The time at which the run ended.</summary>
     public DateTimeOffset? CompletionTime { get; init; }
 
+    /// <summary>The state of each step.</summary>
     public ImmutableArray<WorkflowStepStatus> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
+/// <summary>The state of one step.</summary>
 public sealed record WorkflowStepStatus
 {
+    /// <summary>The step's name.</summary>
     public string Name { get; init => field = value ?? ""; } = "";
 
-    /// <summary><c>Pending</c>, <c>Running</c>, <c>Succeeded</c>, <c>Failed</c> or <c>Skipped</c>.</summary>
+    /// <summary>Pending, Running, Succeeded, Failed or Skipped.</summary>
     public string? Phase { get; init; }
 
-    /// <summary>The name that its Job has or will have. Null if it was skipped.</summary>
+    /// <summary>The name that its Job has or will have.</summary>
     public string? Job { get; init; }
 
-    /// <summary>The reason of a failed Job, <c>JobDeleted</c>, <c>UpstreamFailed</c> or <c>NotNeeded</c>.</summary>
+    /// <summary>The reason of a failed Job, JobDeleted, UpstreamFailed or NotNeeded.</summary>
     public string? Reason { get; init; }
 
+    /// <summary>Why it failed, was skipped or cannot start.</summary>
     public string? Message { get; init; }
 
+    /// <summary>The time at which its Job was created.</summary>
     public DateTimeOffset? StartTime { get; init; }
 
+    /// <summary>The time at which its Job ended.</summary>
     public DateTimeOffset? CompletionTime { get; init; }
 
     [JsonIgnore]
