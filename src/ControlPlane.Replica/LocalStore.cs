@@ -8,7 +8,7 @@ namespace ControlPlane.Replica;
 /// An in-memory, single-member store that applies each proposal immediately. For tests and tools that need no
 /// durability.
 /// </summary>
-public sealed class LocalStore : IReplicatedStore
+public sealed class LocalStore : IReplicatedStore, IVersionedStore
 {
     private static readonly MemberId Self = new(1);
 
@@ -29,6 +29,11 @@ public sealed class LocalStore : IReplicatedStore
         _state = state;
         _view = new Published<StoreView>(state.View);
     }
+
+    public int VersionFloor { get; set; } = VersionLevel.Current;
+
+    /// <summary>Has no effect, because no other binary can open this store.</summary>
+    public Func<int> AllowedLevel { get; set; } = () => VersionLevel.Current;
 
     public StoreView Latest => _view.Value;
 

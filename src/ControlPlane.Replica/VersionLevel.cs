@@ -4,14 +4,20 @@ namespace ControlPlane.Replica;
 /// The version of the log, snapshot and message formats that a binary supports. It is incremented when older binaries
 /// could not read the new format. The cluster's version floor follows once every member supports it.
 /// </summary>
-internal static class VersionLevel
+public static class VersionLevel
 {
     /// <summary>The level of this binary, which also supports all lower levels.</summary>
     /// <remarks>
     /// Level 1 has disk IDs and removed IDs in configurations. Level 2 adds <see cref="OverheadCounts"/> and
-    /// <see cref="SnapshotVersion3"/>. Level 3 adds <see cref="Encryption"/>.
+    /// <see cref="SnapshotVersion3"/>. Level 3 adds <see cref="Encryption"/>. Level 4 has all that is new in 0.3.0.
     /// </remarks>
-    public const int Current = 3;
+    public const int Current = 4;
+
+    /// <summary>
+    /// The highest floor that a cluster reaches on its own. A higher one needs
+    /// <see cref="IVersionedStore.AllowedLevel"/>, so that an upgrade can still be rolled back after its last server.
+    /// </summary>
+    public const int AutomaticMax = 3;
 
     /// <summary>
     /// From this floor on, the quota includes memory overhead. All members must switch at the same log entry, the one
@@ -23,7 +29,7 @@ internal static class VersionLevel
     public const int SnapshotVersion3 = 2;
 
     /// <summary>
-    /// From this floor on, Secrets are encrypted on disk. A cluster without a key stays below it, and can roll back.
+    /// From this floor on, Secrets are encrypted on disk if there is a key. A cluster without one skips this level.
     /// </summary>
     public const int Encryption = 3;
 }

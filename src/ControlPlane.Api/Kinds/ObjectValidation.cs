@@ -36,6 +36,13 @@ public static class ObjectValidation
         return check.Errors;
     }
 
+    /// <summary>
+    /// Returns the version level that all servers need before a document is stored, or 0, and the kind or field path
+    /// that needs it.
+    /// </summary>
+    public static (int Level, string Cause) RequiredLevel(JsonObject document, ResourceDescriptor resource) =>
+        FieldLevels.BuiltIn.Of(document, resource);
+
     private static ObjectCheck CheckAlone(JsonObject document, ResourceDescriptor resource, string? subresource)
     {
         var (check, rules) = (ObjectCheck.Of(document), KindTable.RulesOf(resource));

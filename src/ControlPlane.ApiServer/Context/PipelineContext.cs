@@ -24,6 +24,8 @@ internal sealed record PipelineContext(
     /// <summary>Batches Lease renewals, which nodes and leaders send constantly, into shared log entries.</summary>
     public RenewalWindow Renewals { get; } = new(Store, Time);
 
+    public VersionGate Versions { get; } = VersionGate.Attach(Store);
+
     /// <summary>Serializes writes that update the same quotas.</summary>
     public KeyedLock Locks { get; } = new();
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Kinds;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Admission.PodSecurity;
 using ControlPlane.ApiServer.Admission.Tenancy;
@@ -29,6 +30,7 @@ internal static class AdmissionPlugins
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new OfferAdmission(),
         new ImageTagAdmission(),
+        new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
 
         // After the built-in checks, and before anything is allocated or charged.
         new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),

@@ -337,7 +337,7 @@ internal sealed class MembershipChanges : IFollowerStatus
         // At most once per tick.
         _mayStart = false;
         var present = _node.Configuration;
-        var next = MembershipRules.WithMemberMetadata(present, _contacts.PeerInfos, _options.HasEncryptionKey());
+        var next = MembershipRules.WithMemberMetadata(present, _contacts.PeerInfos, _options);
         if (next == present) return;
         var note = new PendingChange(null, static _ => { }, _nowTick + _options.RequestTicks)
         {

@@ -53,11 +53,11 @@ internal static class MembershipRules
     }
 
     /// <summary>
-    /// Adds what the members have reported: disk IDs, missing names, and the highest version floor that all support.
-    /// Returns an equal configuration if nothing is new.
+    /// Adds what the members have reported: disk IDs, missing names, and the highest version floor that all support
+    /// and that is allowed. Returns an equal configuration if nothing is new.
     /// </summary>
     public static Configuration WithMemberMetadata(
-        Configuration present, IReadOnlyDictionary<ReplicaId, PeerInfo> peerInfos, bool hasEncryptionKey)
+        Configuration present, IReadOnlyDictionary<ReplicaId, PeerInfo> peerInfos, ReplicaCoreOptions options)
     {
         var next = Replace(present, member => peerInfos.TryGetValue(member.Id, out var peerInfo)
             ? member with
@@ -68,7 +68,9 @@ internal static class MembershipRules
             : member);
         var floor = present.Members.Min(
             member => peerInfos.TryGetValue(member.Id, out var peerInfo) ? peerInfo.Level : 0);
-        if (floor == VersionLevel.Encryption && !hasEncryptionKey) floor--;
+        if (floor <= present.VersionFloor) return next;
+        floor = Math.Min(floor, options.AllowedLevel());
+        if (floor == VersionLevel.Encryption && !options.HasEncryptionKey()) floor--;
         return floor > present.VersionFloor ? next with { VersionFloor = floor } : next;
     }
 

@@ -82,6 +82,9 @@ internal sealed record ReplicaCoreOptions
     /// <summary>Returns whether the version floor should rise to <see cref="VersionLevel.Encryption"/>.</summary>
     public Func<bool> HasEncryptionKey { get; init; } = () => false;
 
+    /// <inheritdoc cref="IVersionedStore.AllowedLevel"/>
+    public Func<int> AllowedLevel { get; init; } = () => VersionLevel.AutomaticMax;
+
     /// <summary>Polled whenever a snapshot could start. Returns true to start one early.</summary>
     public Func<bool> TakeSnapshotRequest { get; init; } = () => false;
 

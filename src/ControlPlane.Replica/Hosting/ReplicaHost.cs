@@ -20,7 +20,7 @@ namespace ControlPlane.Replica.Hosting;
 /// connections.
 /// </summary>
 /// <remarks>Thread-safe. Canceling a call only stops the wait: a submitted proposal may still be committed.</remarks>
-public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDisposable
+public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersionedStore, IAsyncDisposable
 {
     // The maximum number of inputs per iteration. Large enough to amortize an fsync, and small enough that heartbeats
     // are handled in time.
@@ -89,7 +89,11 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         // The Unix time in seconds exceeds any member's number of starts.
         var incarnation = IncarnationFile.Increment(
             directory, identity.IsNew ? 0 : (ulong)options.TimeProvider.GetUtcNow().ToUnixTimeSeconds());
-        var core = ReplicaCoreOptions.Of(options) with { TakeSnapshotRequest = _reencryption.TakeSnapshotRequest };
+        var core = ReplicaCoreOptions.Of(options) with
+        {
+            TakeSnapshotRequest = _reencryption.TakeSnapshotRequest,
+            AllowedLevel = () => AllowedLevel(),
+        };
         _core = new ReplicaCore(core, node, recovered.State, incarnation, _io, own);
         if (options.PeerListen is not null || node.Configuration.Members.Any(member => member.Id != self))
         {
@@ -120,6 +124,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
     /// <summary>The minimum version level that a member's binary must support.</summary>
     public int VersionFloor => _allowList.Committed.VersionFloor;
+
+    public Func<int> AllowedLevel { get; set; } = () => VersionLevel.AutomaticMax;
 
     /// <inheritdoc cref="Reencryption.KeyId"/>
     public string? EncryptedWith => _reencryption.KeyId;

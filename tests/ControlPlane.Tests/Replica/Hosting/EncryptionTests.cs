@@ -31,11 +31,15 @@ public sealed class EncryptionTests
         }
     }
 
-    [Fact]
-    public async Task Reencryption_leaves_no_plaintext_and_nothing_that_needs_the_earlier_key()
+    [Theory]
+    [InlineData(3, 2)]
+    [InlineData(4, 4)]
+    public async Task Reencryption_leaves_no_plaintext_and_nothing_that_needs_the_earlier_key(
+        int allowedLevel, int floorWithoutKey)
     {
         await using var group = await HostGroup.StartAsync(1, options => options with { Encryption = _keys });
-        await group.UntilAsync("the floor without a key", () => group[0].VersionFloor == 2);
+        group[0].AllowedLevel = () => allowedLevel;
+        await group.UntilAsync("the floor without a key", () => group[0].VersionFloor == floorWithoutKey);
         await group.PutCommittedAsync(0, Secret, Password);
         await group.StopAsync(0);
         Assert.True(Contains(group.DataDirectory(0), HostGroup.Bytes(Password)));
@@ -44,7 +48,7 @@ public sealed class EncryptionTests
         foreach (var key in new[] { _first, _second })
         {
             _keys.Replace([_first, _second], key.Id);
-            await group.UntilAsync("the floor", () => group[0].VersionFloor == 3);
+            await group.UntilAsync("the floor", () => group[0].VersionFloor == allowedLevel);
             Assert.Null(group[0].EncryptedWith);
             await group[0].ReencryptAsync(Token);
             Assert.Equal(key.Id, group[0].EncryptedWith);

@@ -244,12 +244,15 @@ public sealed class MembershipTests
         await using var group = await HostGroup.StartAsync(
             3, options => options with { Level = levels[options.Name[1] - '0'] });
         var leader = await group.LeaderAsync();
+        await group.UntilAsync("the floor that needs no permission", () => group[leader].VersionFloor == 2);
+        for (var index = 0; index < 3; index++) group[index].AllowedLevel = () => newer;
         await group.UntilAsync("the first floor", () => group[leader].VersionFloor == older);
         for (var index = 0; index < 3; index++)
         {
             await group.StopAsync(index);
             levels[index] = newer;
             await group.StartAsync(index);
+            group[index].AllowedLevel = () => newer;
             await group.LeaderAsync();
             if (index == 2) break;
             await group.UntilAsync("the floor on the member that came back", () => group[index].VersionFloor > 0);

@@ -1,0 +1,28 @@
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Replica;
+
+namespace ControlPlane.ApiServer.Storage;
+
+/// <summary>Connects the feature switches of version levels to the store's version floor. Thread-safe.</summary>
+internal sealed class VersionGate
+{
+    private readonly IReplicatedStore _store;
+
+    private VersionGate(IReplicatedStore store) => _store = store;
+
+    /// <summary>The level that the administrator has enabled.</summary>
+    public int Allowed => _store.Latest.IsEnabled(ClusterFeature.VersionLevel4) ? 4 : VersionLevel.AutomaticMax;
+
+    /// <summary>
+    /// The highest level whose formats may be written. An external etcd has no floor, so there the switch decides.
+    /// </summary>
+    public int Floor => _store is IVersionedStore versioned ? versioned.VersionFloor : Allowed;
+
+    /// <summary>Creates the gate of a store, whose floor then follows <see cref="Allowed"/>.</summary>
+    public static VersionGate Attach(IReplicatedStore store)
+    {
+        var gate = new VersionGate(store);
+        if (store is IVersionedStore versioned) versioned.AllowedLevel = () => gate.Allowed;
+        return gate;
+    }
+}

@@ -1,0 +1,94 @@
+using System.Text.Json;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Replica;
+using ControlPlane.Tests.ApiServer.Writes;
+
+namespace ControlPlane.Tests.ApiServer.Admission;
+
+public sealed class VersionLevelTests : IAsyncLifetime
+{
+    private static readonly FieldLevels Levels = new(JsonElement.Parse("""
+        {
+          "dev.controlplane.v1.Framework": {"": 4},
+          "dev.controlplane.v1.QueueSpec": {"limit": 4},
+          "dev.controlplane.v1.QueueStatus": {"share": 4}
+        }
+        """));
+
+    // Supplies the switch, the floor and the clock of the plug-in that _api runs.
+    private TestPipeline _cluster = null!;
+    private TestPipeline _api = null!;
+    private VersionLevelAdmission _plugin = null!;
+
+    private LocalStore Store => (LocalStore)_cluster.Pipeline.Context.Store;
+
+    public async ValueTask InitializeAsync()
+    {
+        _cluster = await TestPipeline.StartAsync();
+        Store.VersionFloor = 3;
+        _plugin = new(_cluster.Pipeline.Context.Versions, _cluster.Time, Levels.Of);
+        _api = await TestPipeline.StartAsync(_plugin);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _api.DisposeAsync();
+        await _cluster.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_kind_or_field_is_rejected_until_the_floor_has_reached_its_level()
+    {
+        var queue = await _api.CreateAsync(Queue.Resource, "q", "spec: {weight: 2}");
+        (string Cause, Func<Task> Write)[] writes =
+        [
+            ("Framework", () => _api.CreateAsync(Framework.Resource, "f", "spec: {resources: {cpu: 1}}")),
+            ("spec.limit", () => _api.PatchAsync(queue.Key, "spec: {limit: {cpu: 1}}")),
+            ("status.share", () => _api.PatchAsync(queue.Key, "status: {share: a}", subresource: "status")),
+        ];
+        foreach (var (cause, write) in writes)
+        {
+            Assert.EndsWith(
+                $"{cause} needs version level 4, and the cluster's version floor is 3; upgrade all servers, then run"
+                + $" `controlplane feature enable {ClusterFeature.VersionLevel4.Name}`",
+                (await Assert.ThrowsAsync<ApiException>(write)).Message);
+        }
+
+        Store.VersionFloor = 4;
+        foreach (var (_, write) in writes) await write();
+
+        // Only possible with an external etcd. The stored object stays writable.
+        Store.VersionFloor = 3;
+        await _api.PatchAsync(queue.Key, "spec: {weight: 3}");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task After_the_switch_a_write_waits_briefly_for_the_floor(bool rises)
+    {
+        Assert.Equal(VersionLevel.AutomaticMax, Store.AllowedLevel());
+        await _cluster.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await _cluster.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
+            "metadata: {namespace: kube-system}, data: {version-level-4: 'true'}");
+        Assert.Equal(VersionLevel.Current, Store.AllowedLevel());
+
+        // The pipeline would call the plug-in on another thread, possibly after the clock has advanced.
+        var target = new AdmissionTarget(Framework.Resource, null, AdmissionOperation.Create);
+        var request = new AdmissionRequest(target, Caller.Server, Store.Latest, []) { Object = [] };
+        var write = _plugin.ValidateAsync(request, TestContext.Current.CancellationToken).AsTask();
+        Assert.False(write.IsCompleted);
+        if (rises) Store.VersionFloor = 4;
+        _cluster.Time.Advance(TimeSpan.FromSeconds(2));
+
+        if (rises) await write;
+        else Assert.Contains("start all servers", (await Assert.ThrowsAsync<ApiException>(() => write)).Message);
+    }
+}
