@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
-using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
@@ -221,7 +221,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         try
         {
             await client.PatchAsync(new(Lease.Resource, BuiltInIngress.Namespace, _pod.Name), null, PatchKind.Apply,
-                JsonSerializer.SerializeToUtf8Bytes(KindJson.ToDocument(lease)),
+                JsonBytes.Of(KindJson.ToDocument(lease)),
                 new WriteQuery(BuiltInIngress.Name) { Force = true }, cancellationToken);
             _reported = ports;
             _logger.LogInformation("HTTP: {Http}; HTTPS: {Https}", ports.Http, ports.Https);

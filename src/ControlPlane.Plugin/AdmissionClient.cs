@@ -212,7 +212,7 @@ internal sealed class AdmissionClient : IAsyncDisposable
             var response = await Task.Run(() => _handlers.Review(call.At("review"), isMutating, _output))
                 .WaitAsync(HangTimeout, cancellationToken);
             await server.FetchAsync(HttpMethod.Post, $"{StreamPath}&id={id}",
-                JsonSerializer.SerializeToUtf8Bytes(response), cancellationToken: cancellationToken);
+                JsonBytes.Of(response), cancellationToken: cancellationToken);
         }
         catch (TimeoutException)
         {

@@ -83,7 +83,7 @@ internal sealed class AdmissionHandlers
                 if (PatchFor(document, handlers.Default(document)) is { Count: > 0 } patch)
                 {
                     response["patchType"] = "JSONPatch";
-                    response["patch"] = Convert.ToBase64String(JsonSerializer.SerializeToUtf8Bytes(patch));
+                    response["patch"] = Convert.ToBase64String(JsonBytes.Of(patch));
                 }
             }
             else if (handlers.Validate(document, request.Object("oldObject")) is [_, ..] problems)

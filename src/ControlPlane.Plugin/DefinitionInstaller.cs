@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -118,5 +117,5 @@ internal sealed class DefinitionInstaller(IResourceClient client, string plugin,
         };
     }
 
-    private static ReadOnlyMemory<byte> Encode(JsonObject document) => JsonSerializer.SerializeToUtf8Bytes(document);
+    private static ReadOnlyMemory<byte> Encode(JsonObject document) => JsonBytes.Of(document);
 }

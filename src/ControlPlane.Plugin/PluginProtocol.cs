@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -60,7 +59,7 @@ public static class PluginProtocol
             if (declaration.Count(list) > 0)
             {
                 var document = ConfigurationOf(key, plugin, path, declaration.Items(list));
-                await client.PatchAsync(key, null, PatchKind.Apply, JsonSerializer.SerializeToUtf8Bytes(document),
+                await client.PatchAsync(key, null, PatchKind.Apply, JsonBytes.Of(document),
                     new("controlplane-plugin") { Force = true }, cancellationToken);
                 continue;
             }

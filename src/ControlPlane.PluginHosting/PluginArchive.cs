@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -193,7 +192,7 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
         if (resourceVersion is not null) document.Metadata()["resourceVersion"] = $"{resourceVersion}";
         document["type"] = type;
         foreach (var (field, value) in data) document.ObjectOrNew("data")[field] = Convert.ToBase64String(value);
-        return JsonSerializer.SerializeToUtf8Bytes(document);
+        return JsonBytes.Of(document);
     }
 
     /// <summary>Returns the type and metadata of an object that belongs to a plug-in.</summary>
@@ -222,7 +221,7 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
     {
         ["version"] = Encoding.UTF8.GetBytes(Current.Version),
         ["pieces"] = Encoding.UTF8.GetBytes($"{Current.ChunkCount}"),
-        ["revisions"] = JsonSerializer.SerializeToUtf8Bytes(
+        ["revisions"] = JsonBytes.Of(
             new JsonObject { ["items"] = new JsonArray([.. Revisions.Select(revision => revision.ToDocument())]) }),
     }, resourceVersion);
 

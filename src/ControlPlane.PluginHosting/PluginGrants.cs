@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -62,7 +61,7 @@ internal static class PluginGrants
             var key = KeyOf(resource, plugin);
             var document = PluginArchive.DocumentOf(key, plugin);
             fill(document);
-            return client.PatchAsync(key, null, PatchKind.Apply, JsonSerializer.SerializeToUtf8Bytes(document),
+            return client.PatchAsync(key, null, PatchKind.Apply, JsonBytes.Of(document),
                 Write with { Force = true }, cancellationToken);
         }
     }
@@ -95,7 +94,7 @@ internal static class PluginGrants
     // The key is never replaced or deleted, because objects keep the call results that it encrypts.
     private static async Task EnsureKeyAsync(IResourceClient client, string plugin, CancellationToken cancellationToken)
     {
-        var body = JsonSerializer.SerializeToUtf8Bytes(new JsonObject
+        var body = JsonBytes.Of(new JsonObject
         {
             ["apiVersion"] = "v1",
             ["kind"] = "Secret",

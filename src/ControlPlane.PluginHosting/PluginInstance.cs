@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -178,7 +177,7 @@ internal sealed class PluginInstance
             await TryAsync("state", async () =>
             {
                 await _context.Client.PatchAsync(
-                    _archive.Head, null, PatchKind.Merge, JsonSerializer.SerializeToUtf8Bytes(state.ToPatch()),
+                    _archive.Head, null, PatchKind.Merge, JsonBytes.Of(state.ToPatch()),
                     WriteQuery.Default, cancellationToken);
                 reported = state;
             });

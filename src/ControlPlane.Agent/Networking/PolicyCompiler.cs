@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Net;
+using System.Text.Json.Serialization;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
@@ -142,3 +143,6 @@ internal readonly record struct AddressInterval(uint First, uint Last);
 internal readonly record struct PortInterval(byte Protocol, int First, int Last);
 
 internal readonly record struct PodPort(uint Address, byte Protocol, int Port);
+
+[JsonSerializable(typeof(List<CompiledPolicy>), TypeInfoPropertyName = "Policies")]
+internal sealed partial class PolicyJson : JsonSerializerContext;

@@ -105,7 +105,7 @@ internal sealed class PolicyEnforcer(
         var compiler = new PolicyCompiler(inputs with { Pods = MergeLocalPods(inputs.Pods) }, budgets);
         var policies = inputs.Policies.Count == 0 ? null : compiler.Compile(node);
         (Warning, Oversized) = (null, compiler.Oversized);
-        var content = policies is null ? "" : JsonSerializer.Serialize(policies);
+        var content = policies is null ? "" : JsonSerializer.Serialize(policies, PolicyJson.Default.Policies);
         if (content == _written) return;
         try
         {

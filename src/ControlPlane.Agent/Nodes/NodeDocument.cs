@@ -26,7 +26,7 @@ internal static class NodeDocument
     {
         var spec = new JsonObject();
         var taints = new JsonArray([.. node.Taints.Select(ToJson)]);
-        if (node.IsSimulated) taints.Add(ToJson(SimulatedTaint));
+        if (node.IsSimulated) taints.Add((JsonNode)ToJson(SimulatedTaint));
         if (taints.Count > 0) spec["taints"] = taints;
         return new()
         {

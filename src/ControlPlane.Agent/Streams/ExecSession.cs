@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Streams;
@@ -104,7 +105,7 @@ internal sealed class ExecSession(WebSocket socket, TimeProvider time)
 
     private async Task SendStatusAsync(JsonObject status, CancellationToken cancellationToken)
     {
-        await SendAsync((byte[])[PodSession.Status, .. JsonSerializer.SerializeToUtf8Bytes(status)], cancellationToken);
+        await SendAsync((byte[])[PodSession.Status, .. JsonBytes.Of(status)], cancellationToken);
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken);
     }
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Frameworks;
@@ -162,7 +161,7 @@ public sealed class GivenWorld : World, IKnownObjects
         metadata["resourceVersion"] = revision.ToString(CultureInfo.InvariantCulture);
         var item = new ResourceObject(
             resource, key.Namespace, key.Name, metadata.Text("uid"), revision,
-            JsonSerializer.SerializeToUtf8Bytes(document));
+            JsonBytes.Of(document));
         return new(_objects.SetItem(key.ToString(), item), revision, Now, _callResults);
     }
 

@@ -121,7 +121,7 @@ public static class Fields
         var status = document.ObjectOrNew("status");
         if (status["conditions"] is not JsonArray conditions) status["conditions"] = conditions = [];
         var index = conditions.ToList().FindIndex(known => known.Text("type") == condition.Text("type"));
-        if (index < 0) conditions.Add(condition);
+        if (index < 0) conditions.Add((JsonNode)condition);
         else conditions[index] = condition;
     }
 

@@ -76,7 +76,7 @@ public sealed record ApiStatusDetails(
                 var shown = new JsonObject { ["message"] = cause.Message };
                 if (cause.Reason.Length > 0) shown.Insert(0, "reason", cause.Reason);
                 if (cause.Field.Length > 0) shown["field"] = cause.Field;
-                causes.Add(shown);
+                causes.Add((JsonNode)shown);
             }
 
             document["causes"] = causes;

@@ -105,15 +105,13 @@ public static class KindJson
         {
             var list = property.PropertyType;
             if (!list.IsGenericType || list.GetGenericTypeDefinition() != typeof(ImmutableArray<>)) continue;
-            property.CustomConverter ??= (JsonConverter)Activator.CreateInstance(
-                typeof(NullAsEmptyConverter<>).MakeGenericType(list.GenericTypeArguments))!;
-            var unset = Activator.CreateInstance(list)!;
+            var (converter, unset, empty) = ListSupport.For(list.GenericTypeArguments[0]);
+            property.CustomConverter ??= converter;
             property.ShouldSerialize = (_, value) => !unset.Equals(value) && HasAny((IEnumerable)value!);
 
             // Built-in views replace the default value in their init accessors, but plug-in records may not.
             if (type.Type.Assembly == typeof(KindJson).Assembly) continue;
             if (property is not { Get: { } read, Set: { } write }) continue;
-            var empty = list.GetField(nameof(ImmutableArray<>.Empty))!.GetValue(null);
             type.OnDeserialized += view =>
             {
                 if (unset.Equals(read(view))) write(view, empty);

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
@@ -190,7 +190,7 @@ public sealed class InProcessClient : IResourceClient
     public Task<ResourceObject> RespondToOfferAsync(
         ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
         RunAsync(AccessTo("create", offer, OfferResponse.Subresource), () => _pipeline.RespondToOfferAsync(
-            offer, OfferResponse.Parse(Parse(JsonSerializer.SerializeToUtf8Bytes(response.ToDocument())), offer.Name),
+            offer, OfferResponse.Parse(Parse(JsonBytes.Of(response.ToDocument())), offer.Name),
             RequestOf(query), cancellationToken));
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);

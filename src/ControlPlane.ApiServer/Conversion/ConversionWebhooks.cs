@@ -91,7 +91,7 @@ internal sealed class ConversionWebhooks(BackendClient backends)
         try
         {
             var body = await backends.PostAsync(BackendAddress.Of(webhook.Object("clientConfig")),
-                JsonSerializer.SerializeToUtf8Bytes(review), Timeout, cancellationToken);
+                JsonBytes.Of(review), Timeout, cancellationToken);
             return ReadResponse(DocumentReader.Parse(body, []).Object("response"), uid, objects, target);
         }
         catch (Exception failure) when (failure is BackendException or ApiException or InvalidDataException)

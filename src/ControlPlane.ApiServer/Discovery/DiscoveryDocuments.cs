@@ -78,7 +78,7 @@ internal static class DiscoveryDocuments
             if (!resource.ShortNames.IsEmpty) row["shortNames"] = StringArray(resource.ShortNames);
             if (!resource.Categories.IsEmpty) row["categories"] = StringArray(resource.Categories);
             if (resource.Verbs.Contains("watch")) row["storageVersionHash"] = StorageVersionHash(resource);
-            rows.Add(row);
+            rows.Add((JsonNode)row);
             foreach (var subresource in resource.Subresources)
             {
                 var child = new JsonObject
@@ -95,7 +95,7 @@ internal static class DiscoveryDocuments
 
                 child["kind"] = subresource.Kind.Kind;
                 child["verbs"] = StringArray(subresource.Verbs);
-                rows.Add(child);
+                rows.Add((JsonNode)child);
             }
         }
 
@@ -119,7 +119,7 @@ internal static class DiscoveryDocuments
         {
             var metadata = new JsonObject { ["creationTimestamp"] = null };
             if (group.Length > 0) metadata.Insert(0, "name", group);
-            items.Add(new JsonObject
+            items.Add((JsonNode)new JsonObject
             {
                 ["metadata"] = metadata,
                 ["versions"] = new JsonArray(
@@ -192,7 +192,7 @@ internal static class DiscoveryDocuments
                 })]);
             }
 
-            rows.Add(row);
+            rows.Add((JsonNode)row);
         }
 
         return new JsonObject { ["version"] = version, ["resources"] = rows, ["freshness"] = "Current" };

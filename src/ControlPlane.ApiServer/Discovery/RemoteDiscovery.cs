@@ -24,7 +24,7 @@ internal static class RemoteDiscovery
         foreach (var remote in ByGroup(apis))
         {
             var group = groups.FirstOrDefault(one => one.Text("name") == remote.Key)?.AsObject();
-            if (group is null) groups.Add(group = new() { ["name"] = remote.Key });
+            if (group is null) groups.Add((JsonNode)(group = new() { ["name"] = remote.Key }));
             AddVersions(group, remote);
         }
 
@@ -47,7 +47,12 @@ internal static class RemoteDiscovery
         foreach (var remote in ByGroup(apis))
         {
             var group = groups.FirstOrDefault(one => one.Text("metadata", "name") == remote.Key)?.AsObject();
-            if (group is null) groups.Add(group = new() { ["metadata"] = new JsonObject { ["name"] = remote.Key } });
+            if (group is null)
+            {
+                group = new() { ["metadata"] = new JsonObject { ["name"] = remote.Key } };
+                groups.Add((JsonNode)group);
+            }
+
             MergeVersions(group, remote, api => api.Resources is null
                 ? new() { ["version"] = api.Version, ["freshness"] = "Stale" }
                 : new() { ["version"] = api.Version, ["resources"] = ResourcesOf(api), ["freshness"] = "Current" });
@@ -125,7 +130,7 @@ internal static class RemoteDiscovery
 
             if (names.Length == 1) continue;
             resource.Default("subresources", new JsonArray());
-            resource["subresources"]!.AsArray().Add(new JsonObject
+            resource["subresources"]!.AsArray().Add((JsonNode)new JsonObject
             {
                 ["subresource"] = names[1],
                 ["responseKind"] = KindOf(row),

@@ -12,6 +12,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.SignalR;
+using Microsoft.AspNetCore.SignalR.Protocol;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
@@ -45,7 +46,9 @@ internal static class KestrelSetup
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(buffers);
         builder.Services.AddRoutingCore();
         builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
-        builder.Services.AddSignalR().AddMessagePackProtocol();
+        builder.Services.AddSignalR()
+            .AddJsonProtocol(json => json.PayloadSerializerOptions.TypeInfoResolver = HubJson.Default);
+        builder.Services.AddSingleton<IHubProtocol, MessagePackProtocol>();
         builder.Services.AddSingleton<HubLifetimeManager<LiveHub>, LiveHubConnections>();
         return builder.Build();
     }

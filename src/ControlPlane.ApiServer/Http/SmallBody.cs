@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -54,7 +53,7 @@ internal sealed class SmallBody
     /// <summary>Writes a small JSON object as the response.</summary>
     public static async Task RespondAsync(HttpContext http, JsonObject document, string type = "application/json")
     {
-        var bytes = JsonSerializer.SerializeToUtf8Bytes(document);
+        var bytes = JsonBytes.Of(document);
         http.Response.ContentType = type;
         http.Response.Headers["X-Content-Type-Options"] = "nosniff";
         http.Response.ContentLength = bytes.Length;

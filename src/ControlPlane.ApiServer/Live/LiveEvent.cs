@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using ControlPlane.Api.Documents;
 using MessagePack;
 using MessagePack.Formatters;
 
@@ -33,7 +34,7 @@ public readonly record struct LiveObject(ReadOnlyMemory<byte> Json)
         {
             if (reader.TokenType == JsonTokenType.Null) return None;
             using var document = JsonDocument.ParseValue(ref reader);
-            return new LiveObject(JsonSerializer.SerializeToUtf8Bytes(document.RootElement));
+            return new LiveObject(JsonBytes.Of(document.RootElement));
         }
 
         public override void Write(Utf8JsonWriter writer, LiveObject value, JsonSerializerOptions options)

@@ -6,23 +6,8 @@ namespace ControlPlane.ApiServer.Live;
 /// The argument of the hub's <c>Logs</c> method. It names a pod, or any direct or indirect owner of pods.
 /// </summary>
 [MessagePackObject]
-public sealed record LiveLogRequest
+public sealed record LiveLogRequest : KindRequest
 {
-    /// <summary>The kind, such as <c>Deployment</c>. An alternative to <see cref="Resource"/>.</summary>
-    [Key("kind")]
-    public string? Kind { get; init; }
-
-    /// <summary>
-    /// The resource, such as <c>deployments</c>, <c>deploy</c> or <c>jobs.batch</c>. An alternative to
-    /// <see cref="Kind"/>.
-    /// </summary>
-    [Key("resource")]
-    public string? Resource { get; init; }
-
-    /// <summary>The API version, such as <c>apps/v1</c>. Optional if the kind or resource is unambiguous.</summary>
-    [Key("apiVersion")]
-    public string? ApiVersion { get; init; }
-
     /// <summary>Defaults to <c>default</c>.</summary>
     [Key("namespace")]
     public string? Namespace { get; init; }

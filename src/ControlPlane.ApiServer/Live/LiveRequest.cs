@@ -8,22 +8,8 @@ namespace ControlPlane.ApiServer.Live;
 /// a map with these keys.
 /// </summary>
 [MessagePackObject]
-public sealed record LiveRequest
+public sealed record LiveRequest : KindRequest
 {
-    /// <summary>The kind, such as <c>Pod</c>. An alternative to <see cref="Resource"/>.</summary>
-    [Key("kind")]
-    public string? Kind { get; init; }
-
-    /// <summary>
-    /// The resource, such as <c>pods</c>, <c>po</c> or <c>jobs.batch</c>. An alternative to <see cref="Kind"/>.
-    /// </summary>
-    [Key("resource")]
-    public string? Resource { get; init; }
-
-    /// <summary>The API version, such as <c>batch/v1</c>. Optional if the kind or resource is unambiguous.</summary>
-    [Key("apiVersion")]
-    public string? ApiVersion { get; init; }
-
     /// <summary>Null for all namespaces.</summary>
     [Key("namespace")]
     public string? Namespace { get; init; }

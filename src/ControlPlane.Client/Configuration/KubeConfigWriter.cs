@@ -43,8 +43,9 @@ public static class KubeConfigWriter
             var one = i == 0 ? name : $"{name}-{i + 1}";
             var context = new JsonObject { ["cluster"] = one, ["user"] = userName };
             if (@namespace is not null) context["namespace"] = @namespace;
-            clusters.Add(new JsonObject { ["cluster"] = ClusterOf(servers[i], servers, authorityPem), ["name"] = one });
-            contexts.Add(new JsonObject { ["context"] = context, ["name"] = one });
+            var single = ClusterOf(servers[i], servers, authorityPem);
+            clusters.Add((JsonNode)new JsonObject { ["cluster"] = single, ["name"] = one });
+            contexts.Add((JsonNode)new JsonObject { ["context"] = context, ["name"] = one });
         }
 
         return YamlDocuments.Write(new JsonObject

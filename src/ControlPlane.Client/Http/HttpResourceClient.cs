@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
@@ -164,7 +165,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
             offer.Resource,
             await connection.FetchAsync(
                 HttpMethod.Post, PathOf(offer, OfferResponse.Subresource) + WriteParameters(query),
-                JsonSerializer.SerializeToUtf8Bytes(response.ToDocument()), cancellationToken: cancellationToken));
+                JsonBytes.Of(response.ToDocument()), cancellationToken: cancellationToken));
 
     private async Task<ResourceList> ListAsync(
         ResourceDescriptor resource, ListQuery query, int? pageSize, CancellationToken cancellationToken)

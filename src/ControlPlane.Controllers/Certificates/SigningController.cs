@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -57,7 +56,7 @@ internal sealed class SigningController : KeyedController<string>
                 && request.Text("spec", "signerName") == SignerName)
             {
                 Sign(request);
-                await Context.Client.UpdateAsync(stored.Key, "status", JsonSerializer.SerializeToUtf8Bytes(request),
+                await Context.Client.UpdateAsync(stored.Key, "status", JsonBytes.Of(request),
                     WriteQuery.Default, cancellationToken);
                 return SyncResult.Done();
             }

@@ -77,7 +77,7 @@ internal static class DaemonPods
         if (spec["tolerations"] is not JsonArray tolerations) spec["tolerations"] = tolerations = [];
         foreach (var (taint, effect) in DefaultTolerationsFor(set.Spec.Template.Spec))
         {
-            tolerations.Add(new JsonObject { ["key"] = taint, ["operator"] = "Exists", ["effect"] = effect });
+            tolerations.Add((JsonNode)new JsonObject { ["key"] = taint, ["operator"] = "Exists", ["effect"] = effect });
         }
 
         return document;

@@ -27,7 +27,7 @@ public sealed class TaskRelease : IReconciler<Pod>
             return new();
         }
 
-        JsonArray others = [.. metadata.Finalizers!.Value.Remove(Framework.TrackingFinalizer)];
+        var others = new JsonArray([.. metadata.Finalizers!.Value.Remove(Framework.TrackingFinalizer)]);
         return new Plan().Patch(resource, new() { ["metadata"] = new JsonObject { ["finalizers"] = others } });
     }
 

@@ -42,7 +42,7 @@ internal static class JobPods
         var document = job.Spec.Template.ToPodDocument(job.Metadata.Namespace!, name, OwnerReference.To(job));
         var metadata = document["metadata"]!.AsObject();
         var finalizers = ArrayOf(metadata, "finalizers");
-        finalizers.Add(TrackingFinalizer);
+        finalizers.Add((JsonNode)TrackingFinalizer);
         if (index is not { } number) return document;
 
         var text = number.ToString(CultureInfo.InvariantCulture);
@@ -71,7 +71,7 @@ internal static class JobPods
         {
             var variables = ArrayOf(container!.AsObject(), "env");
             if (variables.Any(variable => (string?)variable?["name"] == "JOB_COMPLETION_INDEX")) continue;
-            variables.Add(new JsonObject
+            variables.Add((JsonNode)new JsonObject
             {
                 ["name"] = "JOB_COMPLETION_INDEX",
                 ["valueFrom"] = new JsonObject

@@ -92,7 +92,7 @@ public sealed class JobReconciler : IReconciler<Job>
         var others = new JsonArray();
         foreach (var finalizer in pod.Metadata.Finalizers ?? [])
         {
-            if (finalizer != JobPods.TrackingFinalizer) others.Add(finalizer);
+            if (finalizer != JobPods.TrackingFinalizer) others.Add((JsonNode)finalizer);
         }
 
         plan.Patch(pod,

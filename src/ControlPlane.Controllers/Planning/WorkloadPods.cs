@@ -32,7 +32,7 @@ public static class WorkloadPods
         if (TemplateOf(document) is not { } raw) return [];
         if (workload.Resource.Kind == DaemonSet.Resource.Kind) return OfDaemonSet(workload.As<DaemonSet>(), nodes);
         var spec = document.Object("spec", "jobTemplate", "spec") ?? document.Object("spec")!;
-        var template = PodTemplate.From(JsonSerializer.SerializeToElement(raw));
+        var template = PodTemplate.From(JsonElement.Parse(JsonBytes.Of(raw)));
         var set = workload.Resource.Kind == StatefulSet.Resource.Kind ? workload.As<StatefulSet>() : null;
         return [.. Enumerable.Range(0, CountOf(spec)).Select(index =>
         {

@@ -1,8 +1,8 @@
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
@@ -71,7 +71,7 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
             else if (account is not null && await PatchForAsync(secret, account, uid.Length > 0) is { } patch)
             {
                 await Context.Client.PatchAsync(stored.Key, null, PatchKind.Merge,
-                    JsonSerializer.SerializeToUtf8Bytes(patch), WriteQuery.Default, cancellationToken);
+                    JsonBytes.Of(patch), WriteQuery.Default, cancellationToken);
             }
         }
         catch (ApiException outdated) when (outdated.Status.Code is 404 or 409)

@@ -31,7 +31,7 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
 
         foreach (var name in names)
         {
-            volumes.Add(new JsonObject
+            volumes.Add((JsonNode)new JsonObject
             {
                 ["name"] = name,
                 ["persistentVolumeClaim"] = new JsonObject { ["claimName"] = $"{name}-{pod}" },

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using ControlPlane.Dashboard.Cluster;
 using Microsoft.AspNetCore.Components;
 using Microsoft.AspNetCore.Components.Web;
@@ -18,6 +19,7 @@ internal sealed class PageRenderer(IServiceProvider services, ILoggerFactory log
             ["Now"] = cluster.Revision is null ? time.GetUtcNow() : cluster.Now,
         });
 
+    [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "The native build keeps this assembly whole.")]
     private async Task<string> RenderAsync(Type component, Dictionary<string, object?> parameters)
     {
         await using var renderer = new HtmlRenderer(services, logging);

@@ -54,7 +54,7 @@ public sealed class PreparedImage
         config.ObjectOrNew("config")["WorkingDir"] = $"/{DirectoryLayer.Root}";
         if (config["history"] is JsonArray { Count: > 0 } history)
         {
-            history.Add(new JsonObject { ["created_by"] = "controlplane deploy" });
+            history.Add((JsonNode)new JsonObject { ["created_by"] = "controlplane deploy" });
         }
 
         return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers.Add(layer.Blob));

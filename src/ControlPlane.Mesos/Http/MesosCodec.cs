@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Mesos.Protocol;
 using Google.Protobuf;
@@ -60,7 +61,7 @@ internal static class MesosCodec
     {
         // Serializing again escapes all but ASCII, for clients that count characters instead of bytes.
         var body = mediaType == Protobuf ? message.ToByteArray()
-            : JsonSerializer.SerializeToUtf8Bytes(JsonElement.Parse(Formatter.Format(message)));
+            : JsonBytes.Of(JsonElement.Parse(Formatter.Format(message)));
         return [.. Encoding.ASCII.GetBytes($"{body.Length}\n"), .. body];
     }
 }

@@ -1,8 +1,8 @@
 using System.Buffers.Text;
 using System.Collections.Concurrent;
 using System.Text;
-using System.Text.Json;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Resources;
@@ -154,7 +154,7 @@ public sealed class SchedulerEndpoint(
     {
         var lease = KindJson.ToDocument(new Lease { Spec = new() { HolderIdentity = Address } });
         return client.UpdateAsync(
-            LeaderLease, null, JsonSerializer.SerializeToUtf8Bytes(lease), Registration.Write, cancellationToken);
+            LeaderLease, null, JsonBytes.Of(lease), Registration.Write, cancellationToken);
     }
 
     private async Task RedirectAsync(HttpContext http)

@@ -1,6 +1,6 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
@@ -155,7 +155,7 @@ internal sealed class MesosSession(
             }
         }
 
-        var patch = JsonSerializer.SerializeToUtf8Bytes(new JsonObject { ["metadata"] = metadata });
+        var patch = JsonBytes.Of(new JsonObject { ["metadata"] = metadata });
         await client.PatchAsync(
             KeyOf(task), null, PatchKind.StrategicMerge, patch, Registration.Write, cancellationToken);
     }

@@ -1,8 +1,8 @@
 using System.Globalization;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -69,7 +69,7 @@ internal sealed class Registration(ControllerContext context)
             // The smallest offer that Mesos makes.
             (spec["resources"], spec["wholeNode"]) = (new JsonObject { ["cpu"] = "10m", ["memory"] = "32Mi" }, true);
             return await user.Client.CreateAsync(
-                Framework.Resource, homes[0], JsonSerializer.SerializeToUtf8Bytes(document), Write, cancellationToken);
+                Framework.Resource, homes[0], JsonBytes.Of(document), Write, cancellationToken);
         }
 
         var name = id.Split('.') is [{ Length: > 0 } own, var place]
@@ -129,7 +129,7 @@ internal sealed class Registration(ControllerContext context)
     private static Task<ResourceObject> PatchAsync(
         IResourceClient client, ResourceKey key, JsonObject patch, CancellationToken cancellationToken) =>
         client.PatchAsync(
-            key, null, PatchKind.Merge, JsonSerializer.SerializeToUtf8Bytes(patch), Write, cancellationToken);
+            key, null, PatchKind.Merge, JsonBytes.Of(patch), Write, cancellationToken);
 
     /// <summary>Returns the namespaces in which the account can use a role, its own first. Never empty.</summary>
     private async Task<List<string>> NamespacesAsync(

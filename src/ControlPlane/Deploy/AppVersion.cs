@@ -169,7 +169,9 @@ internal sealed partial record AppVersion(
         var item = container.Items(list).FirstOrDefault(one => one.Text("name") == name);
         if (value is null) (container[list] as JsonArray)?.Remove(item);
         else if (item is not null) item[field] = value;
-        else (container[list] ??= new JsonArray()).AsArray().Add(new JsonObject { ["name"] = name, [field] = value });
+        else (container[list] ??= new JsonArray()).AsArray().Add(Entry());
+
+        JsonNode Entry() => new JsonObject { ["name"] = name, [field] = value };
     }
 
     private JsonObject LabelsOf(string process) => new() { [AppLabel] = Name, [ProcessLabel] = process };

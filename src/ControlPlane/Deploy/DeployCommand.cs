@@ -120,7 +120,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
         await rollout.ValidateAsync(stop);
         if (parsed.GetValue(_dryRun))
         {
-            Print([.. app.NewObjects(timeout)], parsed.GetValue(_output));
+            Print(new([.. app.NewObjects(timeout)]), parsed.GetValue(_output));
             return;
         }
 

@@ -44,9 +44,8 @@ public sealed class PluginTemplateTests
         var directory = Path.Combine(scratch.DirectoryPath, "controlplane.plugin", PluginPackage.Version);
         Assert.Equal(
             [
-                "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.dll",
-                "ControlPlane.Platform.dll",
-                "ControlPlane.Plugin.dll", "ControlPlane.Scheduler.dll", "SharpYaml.dll", "YamlDotNet.dll",
+                "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.Runtime.dll",
+                "ControlPlane.Platform.dll", "ControlPlane.Plugin.dll", "SharpYaml.dll", "YamlDotNet.dll",
             ],
             Directory.GetFiles(Path.Combine(directory, "lib", "net10.0"), "*.dll").Select(Path.GetFileName).Order());
         var specification = Path.Combine(directory, "controlplane.plugin.nuspec");

@@ -67,7 +67,7 @@ public static class FirstAutoscalerVersion
         var metrics = new JsonArray();
         if (spec[CpuTarget] is { } goal)
         {
-            metrics.Add(new JsonObject
+            metrics.Add((JsonNode)new JsonObject
             {
                 ["type"] = "Resource",
                 ["resource"] = new JsonObject
@@ -78,7 +78,11 @@ public static class FirstAutoscalerVersion
             });
         }
 
-        foreach (var metric in Read(given, Metrics).Items()) metrics.Add(ConvertMetric(metric, "target", toV1: false));
+        foreach (var metric in Read(given, Metrics).Items())
+        {
+            metrics.Add((JsonNode)ConvertMetric(metric, "target", toV1: false));
+        }
+
         if (metrics.Count > 0) spec["metrics"] = metrics;
         if (Read(given, Behavior) is JsonObject behavior) spec["behavior"] = behavior;
         var current = Read(given, CurrentMetrics).Items().Select(one => ConvertMetric(one, "current", toV1: false));
