@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
@@ -44,7 +45,7 @@ internal sealed class PluginSandbox : IAsyncDisposable
     /// <summary>The directory that the plug-in can write.</summary>
     public string Home => Path.Combine(Root, "home");
 
-    /// <summary>The command line that runs this binary inside the sandbox. Set by <see cref="SealAsync"/>.</summary>
+    /// <summary>The command line that precedes <c>plugin run</c>. Set by <see cref="SealAsync"/>.</summary>
     public ImmutableArray<string> Command { get; private set; } = [Environment.ProcessPath!];
 
     /// <summary>Describes the isolation to users.</summary>
@@ -90,6 +91,8 @@ internal sealed class PluginSandbox : IAsyncDisposable
     /// <exception cref="IOException">The process cannot switch to the user.</exception>
     public async Task SealAsync(string dataDirectory)
     {
+        var isNative = !RuntimeFeature.IsDynamicCodeSupported;
+        if (isNative) Command = [EmbeddedLoader.Unpack(Root)];
         if (_user is not { } user) return;
         // Without a new session, the plug-in could type into the server's terminal.
         _prefix =
@@ -105,7 +108,7 @@ internal sealed class PluginSandbox : IAsyncDisposable
             && await RunAsync([.. hide, "/bin/sh", "-c", ":"]) is null;
         if (isHidden) _prefix = [.. hide, .. _prefix];
         Description = isHidden ? $"UID {user} (data directory hidden)" : $"UID {user}";
-        Command = [.. _prefix, .. await ReachBinaryAsync()];
+        Command = [.. _prefix, .. isNative ? [.. Command] : await ReachBinaryAsync()];
         await RequireAsync([Locate("chmod"), "-R", "u=rwX,go=rX", .. Directory.GetFileSystemEntries(Root)]);
         File.SetUnixFileMode(Home, Private);
         await RequireAsync([Locate("chown"), $"{user}:{user}", Home]);

@@ -18,7 +18,7 @@ internal static class PluginCommand
         new("plugin", "Write custom controllers in C# and run them on the servers.")
         {
             New(terminal), Add(terminal), List(terminal), Describe(terminal), PluginLogsCommand.Create(terminal),
-            Rollback(terminal), Remove(terminal), Run(),
+            Rollback(terminal), Remove(terminal), PluginRunCommand.Create(),
         };
 
     private static CommandWithExamples New(Terminal terminal)
@@ -303,16 +303,5 @@ internal static class PluginCommand
         if (held.Count > ShownMax) terminal.Error.WriteLine($"  and {held.Count - ShownMax} more");
         terminal.Error.WriteLine("To have them cleaned up, add the plug-in again and delete them first. Otherwise "
             + "remove the finalizer with kubectl edit.");
-    }
-
-    // Used by servers, which start each plug-in in its own process.
-    private static Command Run()
-    {
-        var file = new Argument<string>("file");
-        var arguments = new Argument<string[]>("arguments") { Arity = ArgumentArity.ZeroOrMore };
-        var command = new Command("run", "Run a built plug-in.") { file, arguments };
-        command.Hidden = true;
-        command.SetAction(parsed => PluginLoadContext.Run(parsed.GetValue(file)!, parsed.GetValue(arguments)!));
-        return command;
     }
 }

@@ -1,9 +1,8 @@
 using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Runtime.Loader;
-using ControlPlane.Server.Messages;
 
-namespace ControlPlane.Plugins;
+namespace ControlPlane.PluginLoader;
 
 /// <summary>
 /// Loads and runs a built plug-in on the .NET runtime that is bundled with this binary. The plug-in uses the assemblies
@@ -18,8 +17,12 @@ internal sealed class PluginLoadContext(string directory) : AssemblyLoadContext(
         var path = Path.GetFullPath(file);
         var assembly = new PluginLoadContext(Path.GetDirectoryName(path)!).LoadFromAssemblyPath(path);
         Assembly.SetEntryAssembly(assembly);
-        var main = assembly.EntryPoint
-            ?? throw new CommandException($"{file} is not executable: it has no entry point");
+        if (assembly.EntryPoint is not { } main)
+        {
+            Console.Error.WriteLine($"error: {file} is not executable: it has no entry point");
+            return 1;
+        }
+
         // Let the plug-in's exception propagate unwrapped, so that its own message is the last one printed.
         var result = main.Invoke(
             null, BindingFlags.DoNotWrapExceptions, null, main.GetParameters().Length == 0 ? [] : [arguments], null);

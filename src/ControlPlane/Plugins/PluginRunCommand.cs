@@ -1,0 +1,48 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using ControlPlane.PluginHosting;
+using ControlPlane.PluginLoader;
+
+namespace ControlPlane.Plugins;
+
+/// <summary><c>controlplane plugin run</c>: what a server of a managed build starts for each plug-in.</summary>
+internal static class PluginRunCommand
+{
+    public static Command Create()
+    {
+        var file = new Argument<string>("file");
+        var arguments = new Argument<string[]>("arguments") { Arity = ArgumentArity.ZeroOrMore };
+        var command = new Command("run", "Run a built plug-in.") { file, arguments };
+        command.Hidden = true;
+        if (RuntimeFeature.IsDynamicCodeSupported)
+        {
+            command.SetAction(parsed => PluginLoadContext.Run(parsed.GetValue(file)!, parsed.GetValue(arguments)!));
+        }
+        else
+        {
+            command.SetAction((parsed, cancellationToken) =>
+                RunLoaderAsync(parsed.GetValue(file)!, parsed.GetValue(arguments)!, cancellationToken));
+        }
+
+        return command;
+    }
+
+    // A native server starts the loader itself. A managed one gets here after an upgrade has replaced its file.
+    private static async Task<int> RunLoaderAsync(string file, string[] arguments, CancellationToken cancellationToken)
+    {
+        var directory = Directory.CreateTempSubdirectory("controlplane-plugin-");
+        try
+        {
+            using var process = Process.Start(
+                EmbeddedLoader.Unpack(directory.FullName), ["plugin", "run", file, "--", .. arguments]);
+            await using var kill = cancellationToken.Register(process.Kill);
+            await process.WaitForExitAsync(CancellationToken.None);
+            return process.ExitCode;
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+}
