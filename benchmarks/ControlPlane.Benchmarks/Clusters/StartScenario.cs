@@ -5,8 +5,8 @@ using ControlPlane.Harness;
 namespace ControlPlane.Benchmarks.Clusters;
 
 /// <summary>
-/// Starts <c>controlplane dev</c> several times with fresh data. Prints the time until the first successful GET of the
-/// namespaces, and the idle memory.
+/// Starts <c>controlplane dev</c> several times with fresh data. Prints the median time and CPU time of a start,
+/// the CPU time of a command, and the idle memory. <c>--against BINARY</c> measures another binary in turns.
 /// </summary>
 /// <remarks>
 /// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- start [--runs 5] [--idle-seconds 20]</c>
@@ -18,33 +18,41 @@ internal static class StartScenario
         var arguments = new Arguments(words);
         var runs = arguments.Number("runs", 5);
         var idle = TimeSpan.FromSeconds(arguments.Number("idle-seconds", 20));
+        var against = arguments.Word("against", "");
         arguments.RejectOthers();
-        var fresh = new List<double>();
-        var again = new List<double>();
-        var memory = new List<double>();
+        string[] binaries = against == "" ? [BinaryProcess.BinaryPath] : [BinaryProcess.BinaryPath, against];
+        var samples = new List<(string Row, int Binary, double Value)>();
         for (var run = 0; run < runs; run++)
         {
-            using var scratch = new Scratch();
-            fresh.Add(await StartAsync(scratch, TimeSpan.Zero, null));
-            again.Add(await StartAsync(scratch, run == 0 ? idle : TimeSpan.Zero, memory));
+            foreach (var (index, binary) in binaries.Select(Path.GetFullPath).Index())
+            {
+                using var scratch = new Scratch();
+                await StartAsync(binary, scratch, "first start", TimeSpan.Zero, Record);
+                await StartAsync(binary, scratch, "restart", run == 0 ? idle : TimeSpan.Zero, Record);
+
+                void Record(string row, double value) => samples.Add((row, index, value));
+            }
         }
 
-        Console.WriteLine($"fresh data, to first GET   median {Median(fresh):0.00} s of {runs} ({fresh.Min():0.00} "
-            + $"to {fresh.Max():0.00})");
-        Console.WriteLine($"second start, to first GET median {Median(again):0.00} s of {runs} ({again.Min():0.00} "
-            + $"to {again.Max():0.00})");
-        Console.WriteLine($"resident when idle         {memory[0]:0} MiB, {idle.TotalSeconds:0} s after start, "
-            + "server, controllers, scheduler and agent in one process");
+        foreach (var row in samples.GroupBy(sample => sample.Row))
+        {
+            var medians = row.GroupBy(sample => sample.Binary, sample => sample.Value).Select(Median).ToList();
+            var comparison = medians is [var own, var other]
+                ? $"  against {other,8:0.000}  ratio {own / other:0.00}" : "";
+            Console.WriteLine($"{row.Key,-34}{medians[0],8:0.000}{comparison}");
+        }
+
         return 0;
     }
 
-    private static async Task<double> StartAsync(Scratch scratch, TimeSpan idle, List<double>? memory)
+    private static async Task StartAsync(
+        string binary, Scratch scratch, string name, TimeSpan idle, Action<string, double> record)
     {
         var port = Scratch.FreePorts(1)[0];
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         var clock = Stopwatch.StartNew();
-        await using var server = BinaryProcess.Start(scratch.DirectoryPath,
-            "dev", "--data", scratch["data"], "--listen", $"127.0.0.1:{port}", "--dashboard-listen", "127.0.0.1:0");
+        await using var server = BinaryProcess.Start(binary, scratch.DirectoryPath, null,
+            ["dev", "--data", "data", "--listen", $"127.0.0.1:{port}", "--dashboard-listen", "127.0.0.1:0"]);
         ApiConnection? connection = null;
         while (true)
         {
@@ -70,16 +78,24 @@ internal static class StartScenario
             await Task.Delay(5, limit.Token);
         }
 
-        var seconds = clock.Elapsed.TotalSeconds;
+        record($"{name}, s to the first GET", clock.Elapsed.TotalSeconds);
         connection.Dispose();
-        if (idle > TimeSpan.Zero)
-        {
-            await Task.Delay(idle, CancellationToken.None);
-            memory!.Add(server.ResidentBytes() / 1048576.0);
-        }
-
-        return seconds;
+        await server.WaitForLineAsync("Ready", TimeSpan.FromMinutes(1));
+        record($"{name}, CPU s until ready", server.ProcessorTime().TotalSeconds);
+        record("get nodes, CPU s", await CommandCpuSecondsAsync(binary, scratch));
+        if (idle == TimeSpan.Zero) return;
+        await Task.Delay(idle, CancellationToken.None);
+        record("idle, resident MiB", server.ResidentBytes() / 1048576.0);
     }
 
-    private static double Median(List<double> values) => values.Order().ElementAt(values.Count / 2);
+    // .NET cannot read the CPU time of a process that has exited.
+    private static async Task<double> CommandCpuSecondsAsync(string binary, Scratch scratch)
+    {
+        var timed = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null,
+            ["-c", "LC_ALL=C TIMEFORMAT='%U %S'; time \"$0\" get nodes --kubeconfig data/kubeconfig 2>&1", binary]);
+        return timed.ExitCode == 0 ? timed.Error.Split(' ').Sum(double.Parse)
+            : throw new InvalidOperationException($"get nodes failed: {timed}");
+    }
+
+    private static double Median(IEnumerable<double> values) => values.Order().ElementAt(values.Count() / 2);
 }
