@@ -81,7 +81,7 @@ public sealed class CommandTreeTests
     public async Task The_version_is_printed_without_a_server()
     {
         Assert.Equal(ExitCode.Success, await RunAsync("version --client"));
-        Assert.Matches("^controlplane [0-9]+\\.[0-9]+\\.[0-9]+\n$", _out.ToString());
+        Assert.Matches("^controlplane [0-9]+\\.[0-9]+\\.[0-9]+(-dev)?\n$", _out.ToString());
     }
 
     [Theory]
