@@ -61,7 +61,7 @@ public sealed class DatabaseSampleTests
         {
             var result = await BinaryProcess.RunAsync(
                 BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
-                [.. arguments, "--kubeconfig", group.KubeConfig(0)], 2 * JsonCluster.Timeout);
+                [.. arguments, "--kubeconfig", group.KubeConfig(group.IsRunning(0) ? 0 : 1)], 2 * JsonCluster.Timeout);
             Assert.True(result.ExitCode == 0, result.ToString());
             return result.Output + result.Error;
         }
