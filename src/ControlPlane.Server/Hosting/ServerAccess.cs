@@ -1,8 +1,8 @@
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Hosting;
@@ -41,7 +41,7 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
     {
         var (members, leadership) = (store.Members, store.Leadership);
         var newest = members.Max(member => member.MatchIndex);
-        return new("Servers", $"term {leadership.Term} · this server runs version {BuildInfo.Version}",
+        return new("Servers", $"term {leadership.Term} · this server runs version {Product.Version}",
             ["Server", "Role", "State", "Lag"],
             [.. members.Select(member => (string[])
             [

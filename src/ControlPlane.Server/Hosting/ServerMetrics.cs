@@ -3,8 +3,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Hosting;
@@ -16,7 +16,7 @@ internal static class ServerMetrics
     {
         var (page, disk) = (api.Metrics, new DriveInfo(Path.GetFullPath(settings.DataDirectory)));
         var started = (TimeProvider.System.GetUtcNow() - ServerHost.SinceProcessStart()).ToUnixTimeSeconds();
-        page.Add("controlplane_build_info", "Always 1.", "version", () => [(BuildInfo.Version, 1)]);
+        page.Add("controlplane_build_info", "Always 1.", "version", () => [(Product.Version, 1)]);
         page.Add("controlplane_server_info", "Always 1.", "name", () => [(settings.Name, 1)]);
         page.Add("controlplane_time_seconds", "The Unix time.",
             () => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0);

@@ -3,6 +3,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands;
@@ -43,7 +44,7 @@ internal sealed class ClusterOptions
     {
         var file = KubeConfig.Load(parsed.GetValue(_kubeconfig));
         var config = file.Resolve(parsed.GetValue(_context));
-        return new(config with { UserAgent = $"controlplane/{BuildInfo.Version}" },
+        return new(config with { UserAgent = $"controlplane/{Product.Version}" },
             parsed.GetValue(_namespace), terminal, file.ContextOf);
     }
 }

@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Server.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
@@ -30,14 +30,14 @@ internal static class VersionCommand
             {
                 var document = new JsonObject
                 {
-                    ["clientVersion"] = new JsonObject { ["gitVersion"] = $"v{BuildInfo.Version}" },
+                    ["clientVersion"] = new JsonObject { ["gitVersion"] = $"v{Product.Version}" },
                 };
                 if (server is not null) document["serverVersion"] = server;
                 terminal.Out.WriteLine(document.ToJsonString(new() { WriteIndented = true }));
             }
             else
             {
-                terminal.Out.WriteLine($"controlplane {BuildInfo.Version}");
+                terminal.Out.WriteLine($"controlplane {Product.Version}");
                 if (server is not null) terminal.Out.WriteLine($"server {server["gitVersion"]}");
             }
 

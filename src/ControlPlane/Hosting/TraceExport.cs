@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Server.Messages;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
@@ -36,7 +36,7 @@ internal static class TraceExport
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static IDisposable StartExporter(string service) => OpenTelemetrySdk.Create(sdk => sdk
         .ConfigureResource(resource =>
-            resource.AddService(service, serviceVersion: BuildInfo.Version).AddEnvironmentVariableDetector())
+            resource.AddService(service, serviceVersion: Product.Version).AddEnvironmentVariableDetector())
         .WithTracing(tracing => tracing.AddSource("ControlPlane.*").AddOtlpExporter(ApplyTraceVariables)));
 
     // AddOtlpExporter reads only the general variables. UseOtlpExporter reads these too, but exports every signal.

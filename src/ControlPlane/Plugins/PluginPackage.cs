@@ -3,6 +3,7 @@ using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Plugins;
@@ -22,7 +23,7 @@ internal static class PluginPackage
     private static readonly ImmutableArray<string> EarlierVersions = ["0.1.0", "0.2.0"];
 
     /// <summary>The version to use in <c>#:package</c>.</summary>
-    public static string Version => BuildInfo.Version;
+    public static string Version => Product.Version;
 
     /// <summary>Unpacks the package into the local .NET SDK's global packages directory.</summary>
     /// <exception cref="CommandException">No SDK is installed.</exception>
