@@ -20,7 +20,7 @@ internal sealed record PluginRule(
     }
 }
 
-/// <summary>The kinds that a plug-in declared when it was added, from which its rights are derived (ADR 95).</summary>
+/// <summary>The kinds that a plug-in declared when it was added, from which its rights are derived (ADR 43).</summary>
 /// <param name="Document">See <see cref="PluginProtocol.DeclarationMark"/>. Must not be modified.</param>
 internal sealed record PluginDeclaration(JsonObject Document)
 {

@@ -31,7 +31,7 @@ internal sealed record PluginLogSegment(long Sequence, string Text)
 
 /// <summary>
 /// Writes a plug-in's output to a ring of Secrets, so that every server can serve it and it survives a change of leader
-/// (ADR 95). Lines may be added from any thread, but flushes must not overlap.
+/// (ADR 43). Lines may be added from any thread, but flushes must not overlap.
 /// </summary>
 internal sealed class PluginLog(IResourceClient client, string plugin, TimeProvider time)
 {

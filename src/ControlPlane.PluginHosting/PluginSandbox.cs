@@ -11,7 +11,7 @@ namespace ControlPlane.PluginHosting;
 
 /// <summary>
 /// The directory and the Unix user of one running plug-in. Under root, the plug-in gets a UID of its own and a mount
-/// namespace in which the data directory is empty (ADR 95).
+/// namespace in which the data directory is empty (ADR 43).
 /// </summary>
 internal sealed class PluginSandbox : IAsyncDisposable
 {

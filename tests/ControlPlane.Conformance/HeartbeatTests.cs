@@ -5,7 +5,7 @@ namespace ControlPlane.Conformance;
 
 /// <summary>
 /// A cluster that is large enough, relative to its grace period, for heartbeats to replace most Lease renewals (ADR
-/// 53).
+/// 10).
 /// </summary>
 public sealed class HeartbeatTests
 {

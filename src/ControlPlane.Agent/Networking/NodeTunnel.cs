@@ -9,7 +9,7 @@ namespace ControlPlane.Agent.Networking;
 
 /// <summary>
 /// Encapsulates traffic to pods on other nodes in VXLAN, so that the underlying network needs no routes to pods (ADR
-/// 50).
+/// 48).
 /// </summary>
 /// <param name="nodeAddress">The address at which other nodes reach this one.</param>
 internal sealed class NodeTunnel(IPAddress nodeAddress)

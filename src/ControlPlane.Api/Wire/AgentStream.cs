@@ -59,7 +59,7 @@ public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false
 /// </param>
 public sealed record AgentSettings(double NodeGraceSeconds);
 
-/// <summary>A node heartbeat that is not written to the store (ADR 53).</summary>
+/// <summary>A node heartbeat that is not written to the store (ADR 10).</summary>
 /// <param name="SentAt">The send time on the agent's clock. The server only echoes it.</param>
 /// <param name="First">The index of the first listed node among the agent's nodes. The server only echoes it.</param>
 public sealed record NodeBeat(DateTimeOffset SentAt, int First, IReadOnlyList<string> Nodes);

@@ -15,7 +15,7 @@ using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 
-/// <summary>Replaces an app's running version with a new one, and restores it if that fails (ADR 105).</summary>
+/// <summary>Replaces an app's running version with a new one, and restores it if that fails.</summary>
 /// <param name="previous">The app's Deployments before this deploy.</param>
 internal sealed class AppRollout(
     Cluster cluster, AppVersion app, IReadOnlyList<ResourceObject> previous, Terminal terminal, TimeSpan timeout)

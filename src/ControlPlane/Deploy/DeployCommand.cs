@@ -19,6 +19,10 @@ using ControlPlane.Server.Messages;
 namespace ControlPlane.Deploy;
 
 /// <summary><c>controlplane deploy</c>: runs a directory as an app, and prints its URL.</summary>
+/// <remarks>
+/// It writes ordinary objects with the user's permissions, and sets defaults only on creation. An App kind with a
+/// controller would undo <c>kubectl scale</c>, <c>edit</c> and <c>rollout undo</c>.
+/// </remarks>
 internal sealed partial class DeployCommand(Terminal terminal)
 {
     private const int DefaultPort = 8080;

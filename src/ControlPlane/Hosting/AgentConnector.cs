@@ -53,7 +53,7 @@ internal sealed class AgentConnector : IAsyncDisposable
 
     private async Task<WebSocket> ConnectAsync(Uri address, CancellationToken cancellationToken)
     {
-        // During an outage only the API connection dials, which Lease renewals keep retrying (ADR 117).
+        // During an outage only the API connection dials, which Lease renewals keep retrying (ADR 60).
         if (address.AbsolutePath != PodSession.Path) await _connection.WhenReachable.WaitAsync(cancellationToken);
         // A handler per socket picks up rotated CAs. An upgraded connection outlives its handler.
         using var http = new HttpMessageInvoker(HttpHandlers.Create(

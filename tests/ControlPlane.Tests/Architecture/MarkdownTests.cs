@@ -56,6 +56,20 @@ public sealed partial class MarkdownTests
     }
 
     [Fact]
+    public void Every_adr_that_is_mentioned_exists()
+    {
+        var numbers = Repository.Files(AdrDirectory, ".md").Select(path => Path.GetFileName(path)[..4]).ToHashSet();
+        string[] directories = ["src", "tests", "benchmarks", "samples", "docs"];
+        var mentions = directories
+            .SelectMany(directory => Repository.Files(directory, ".cs", ".razor", ".csproj", ".props", ".md"))
+            .Concat(Directory.GetFiles(Repository.Root))
+            .SelectMany(path => AdrNumber().Matches(Repository.Read(path)).Select(match => (path, match.Value)))
+            .ToList();
+        Assert.NotEmpty(mentions);
+        Assert.DoesNotContain(mentions, mention => !numbers.Contains(mention.Value.PadLeft(4, '0')));
+    }
+
+    [Fact]
     public void Every_page_is_in_the_index_of_its_directory_or_of_the_manual()
     {
         var pages = Repository.Files("docs", ".md").Where(path => path != "docs/README.md").ToList();
@@ -92,6 +106,9 @@ public sealed partial class MarkdownTests
 
     [GeneratedRegex(@"^ *```.*?^ *```", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex CodeBlock();
+
+    [GeneratedRegex(@"(?<=\bADR[\s/]+)\d+")]
+    private static partial Regex AdrNumber();
 
     [GeneratedRegex("`[^`\n]*`")]
     private static partial Regex CodeSpan();

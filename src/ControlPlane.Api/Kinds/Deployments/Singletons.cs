@@ -4,7 +4,7 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Api.Kinds.Deployments;
 
-/// <summary>Defines which pods must not run beside their replacement (ADR 119).</summary>
+/// <summary>Defines which pods must not run beside their replacement (ADR 102).</summary>
 public static class Singletons
 {
     /// <summary>

@@ -12,7 +12,7 @@ namespace ControlPlane.Api.Kinds.Frameworks;
 /// Capacity on one node that the scheduler holds for a framework. Accept or decline it with a POST to its response
 /// subresource.
 /// </summary>
-/// <remarks>See ADR 97.</remarks>
+/// <remarks>See ADR 47.</remarks>
 [OwnKind("offers", IsReadOnly = true, Columns = ["Framework", "Node", "CPU", "Memory", "Pods", "Ports", "Age"])]
 public sealed record Offer : IResource<Offer>
 {
