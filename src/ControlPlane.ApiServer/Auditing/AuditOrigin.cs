@@ -43,7 +43,8 @@ public sealed record AuditOrigin(string? Via, IReadOnlyList<string> Addresses, s
         var agent = http.Request.Headers.UserAgent.ToString();
         return new(via, addresses, agent[..Math.Min(agent.Length, 1024)])
         {
-            Impersonator = http.Items[ImpersonatorItem] as Caller,
+            // For long polling, SignalR copies the items into a dictionary that throws on a missing key.
+            Impersonator = http.Items.TryGetValue(ImpersonatorItem, out var caller) ? caller as Caller : null,
             // It is returned in a response header. The operations within a stream each get their own.
             Id = via is null or "registry" && http.Request.Headers["Audit-ID"] is [{ Length: > 0 and <= 64 } id]
                 && !id.AsSpan().ContainsAnyExceptInRange(' ', '~') ? id : null,

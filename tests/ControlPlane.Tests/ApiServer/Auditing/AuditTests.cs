@@ -8,6 +8,8 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
+using Microsoft.AspNetCore.Http.Connections;
+using Microsoft.AspNetCore.SignalR.Client;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
@@ -90,6 +92,22 @@ public sealed class AuditTests : IAsyncDisposable
         Assert.Equal("forbid", entry.Text("annotations", "authorization.k8s.io/decision"));
         Assert.Equal(via, entry.Text("annotations", "controlplane.dev/via"));
         Assert.Equal(["127.0.0.1"], entry.Texts("sourceIPs"));
+    }
+
+    [Theory]
+    [InlineData(HttpTransportType.WebSockets)]
+    [InlineData(HttpTransportType.ServerSentEvents)]
+    [InlineData(HttpTransportType.LongPolling)]
+    public async Task A_hub_stream_is_served_and_logged_on_every_transport(HttpTransportType transport)
+    {
+        await StartAsync("{level: Metadata, resources: [{resources: [secrets]}]}");
+        await using var hub = new HubConnectionBuilder().WithUrl(new Uri(_host!.Addresses[0], "/hubs/watch"), transport,
+            options => options.Headers["Authorization"] = $"Bearer {ServerFixture.AdminToken}").Build();
+        using var timeout = new CancellationTokenSource(ServerFixture.Deadline);
+        await hub.StartAsync(timeout.Token);
+        var events = hub.StreamAsync<JsonObject>("Watch", new JsonObject { ["kind"] = "Secret" }, timeout.Token);
+        Assert.Equal("BOOKMARK", (await events.FirstAsync(timeout.Token)).Text("type"));
+        Assert.Contains("\"secrets\"", await _lines.Reader.ReadAsync(timeout.Token));
     }
 
     [Theory]
