@@ -23,24 +23,42 @@ internal static partial class EmbeddedLoader
     /// <exception cref="IOException">It cannot be written, or the file system does not allow programs.</exception>
     public static string Unpack(string directory)
     {
-        const int CanExecute = 1;
         var path = Path.GetFullPath(Path.Combine(directory, FileName));
         lock (Lock)
         {
             Copies.RemoveWhere(copy => !File.Exists(copy));
-            if (!Copies.Any(copy => Link(copy, path) == 0)) Extract(path);
+            if (!Copies.Any(copy => Link(copy, path) == 0))
+            {
+                using var zip = new ZipArchive(Assembly.GetEntryAssembly()!.GetManifestResourceStream("loader.zip")!);
+                Extract(zip.GetEntry(FileName)!, path, new DriveInfo(Path.GetFullPath(directory)).AvailableFreeSpace);
+            }
+
             Copies.Add(path);
         }
 
-        return Access(path, CanExecute) == 0 ? path : throw new IOException(
-            $"{path} cannot be executed; mount its file system without noexec, or use the portable build");
+        return path;
     }
 
-    private static void Extract(string path)
+    // Checks before it writes, because a failed start is retried every few seconds, often on the store's disk.
+    internal static void Extract(ZipArchiveEntry program, string path, long freeBytes)
     {
-        using var archive = new ZipArchive(Assembly.GetEntryAssembly()!.GetManifestResourceStream("loader.zip")!);
-        archive.GetEntry(FileName)!.ExtractToFile(path);
+        const int CanExecute = 1;
+        if (freeBytes < program.Length)
+        {
+            throw new IOException($"{path} needs {(program.Length >> 20) + 1} MiB; free space on its file system, "
+                + "or use the portable build");
+        }
+
+        using var file = new FileStream(path, FileMode.CreateNew, FileAccess.Write);
         File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        if (Access(path, CanExecute) != 0)
+        {
+            throw new IOException(
+                $"{path} cannot be executed; mount its file system without noexec, or use the portable build");
+        }
+
+        using var content = program.Open();
+        content.CopyTo(file);
     }
 
     [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
