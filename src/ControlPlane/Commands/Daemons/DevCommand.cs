@@ -143,10 +143,17 @@ internal static class DevCommand
                     _ = FinishRegistrationAsync(agent, server, log, stop);
                 }
 
-                if (manifests.Count > 0) code = await ApplyAsync(manifests, isDemo || untilComplete, stop);
+                var ended = Task.WhenAny(agents.Select(one => one.WhenFailed).Append(server.RunUntilAsync(stop)));
+                if (manifests.Count > 0)
+                {
+                    var applying = ApplyAsync(manifests, isDemo || untilComplete, stop);
+                    // After a critical task has failed, the Jobs would never finish.
+                    await await Task.WhenAny(applying, ended.Unwrap());
+                    code = await applying;
+                }
+
                 if (isDemo && !untilComplete && !stop.IsCancellationRequested) PrintNextSteps();
-                if (untilComplete) return code;
-                await await Task.WhenAny(agents.Select(agent => agent.WhenFailed).Append(server.RunUntilAsync(stop)));
+                if (!untilComplete) await await ended;
             }
             finally
             {
