@@ -3,7 +3,6 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Informers;

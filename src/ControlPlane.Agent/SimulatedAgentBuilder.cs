@@ -4,7 +4,6 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Simulation;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Agent;
