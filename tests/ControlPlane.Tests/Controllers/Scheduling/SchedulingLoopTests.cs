@@ -227,9 +227,11 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
             () => _api.Find<Pod>("shop", "web") is { IsBound: true } bound ? bound : null, "web bound");
         await UntilEvent(last, "Normal", "Preempted", $"Preempted by pod {web.Metadata.Uid} on node n: "
             + "queue \"development\" uses more than its share, and queue \"production\" less");
-        await AdvanceUntil(() => _api.All<Pod>().Any(pod => MessageOf(pod)?.EndsWith(
+        // Percentages are not rewritten, so those of the pod that was already pending may precede the preemption.
+        _api.Create(Pod.Resource, Of("try", Given.PodDocument("late", Given.Requesting("1"))));
+        await AdvanceUntil(() => MessageOf(_api.Find<Pod>("try", "late")!)?.EndsWith(
             "With this pod, queue \"development\" would exceed its fair share of the cluster. It would have 100%, and "
-            + "its fair share is 75%; request less, or raise the queue's weight or guarantee.") == true));
+            + "its fair share is 75%; request less, or raise the queue's weight or guarantee.") == true);
         Assert.Equal(4, _api.All<Pod>().Count(pod => pod is { IsBound: true, Metadata.IsBeingDeleted: false }));
     }
 
