@@ -31,6 +31,9 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature HealthCheckPorts { get; } =
         new("health-check-ports", "Serve the healthCheckNodePort of LoadBalancer Services on all nodes");
 
+    public static ClusterFeature Reclaim { get; } =
+        new("reclaim", "Run preemptible pods on the CPU and memory that other pods request and leave idle");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } =
         new("version-level-4", "Allow the kinds and formats of 0.3; servers can then never roll back to 0.2");
@@ -38,7 +41,7 @@ public sealed record ClusterFeature(string Name, string Description)
     public static IReadOnlyList<ClusterFeature> All { get; } =
     [
         Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts,
-        VersionLevel4,
+        Reclaim, VersionLevel4,
     ];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>

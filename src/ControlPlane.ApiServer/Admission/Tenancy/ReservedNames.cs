@@ -61,11 +61,13 @@ internal static class ReservedNames
         new(Pod.Resource, RuntimeClassAdmission.HandlerAnnotation, ReservedFor.System),
         new(Pod.Resource, Pod.GpusAnnotation, ReservedFor.Scheduler),
         new(Pod.Resource, Offer.Annotation, ReservedFor.Scheduler),
+        new(Pod.Resource, Reclaiming.RevocableAnnotation, ReservedFor.Scheduler),
         // Pod Security checks it only on create.
         new(Pod.Resource, DynamicPorts.Annotation, ReservedFor.Creator),
         new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),
         new(Node.Resource, Node.AgentAnnotation, ReservedFor.Agent),
         new(Node.Resource, ExposedStatus.NodeAnnotation, ReservedFor.Agent),
+        new(Node.Resource, RevocableCapacity.Annotation, ReservedFor.Agent),
     ];
 
     public static ImmutableArray<ReservedRecord> Records { get; } =
