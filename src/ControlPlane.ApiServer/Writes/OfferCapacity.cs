@@ -37,6 +37,8 @@ internal static class OfferCapacity
                 Quantity.TryParse($"{container.At("resources", "limits", Gpu)}", out var amount)
                     ? (int)Math.Clamp(amount.Value, 0, gpus.Count) : 0));
             var annotations = pod.Metadata().ObjectOrNew("annotations");
+            annotations.Remove(Reclaiming.RevocableAnnotation);
+            if (offer.Spec.Revocable == true) annotations[Reclaiming.RevocableAnnotation] = "true";
             annotations.Remove(Pod.GpusAnnotation);
             if (gpuCount > 0) annotations[Pod.GpusAnnotation] = string.Join(',', gpus[..gpuCount]);
             gpus.RemoveRange(0, gpuCount);
@@ -57,7 +59,7 @@ internal static class OfferCapacity
                     .Select(port => port.HostPort ?? 0).Distinct()
                     .FirstOrDefault(port => port > 0 && !freePorts.Remove(port)) is > 0 and var taken
                     ? $"host port {taken} is not offered, or another pod has it; use the offer's spec.hostPorts"
-                : null;
+                : RevocableProblemOf(offer, pod);
             if (problem is not null) throw Invalid(offer, $"pods[{index}]", problem);
         }
 
@@ -70,6 +72,14 @@ internal static class OfferCapacity
                 + $"{offer.AmountOf(resource)}; launch fewer or smaller tasks");
         }
     }
+
+    private static string? RevocableProblemOf(Offer offer, Pod pod) =>
+        Reclaiming.IsRevocable(pod) != (offer.Spec.Revocable == true)
+            ? $"admission changed the annotation {Reclaiming.RevocableAnnotation}; make the webhook leave it as it is"
+        : offer.Spec.Revocable == true && !Reclaiming.MayBorrow(pod)
+            ? $"the offer is revocable, and the pod has {Reclaiming.BorrowAnnotation}: false or a required pod "
+                + "anti-affinity; use a regular offer"
+        : null;
 
     private static IEnumerable<int> PortsOf(Offer offer) => offer.Spec.HostPorts.SelectMany(range => range.Ports());
 

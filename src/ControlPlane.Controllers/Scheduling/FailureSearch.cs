@@ -52,6 +52,8 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
             var chooser = new VictimSelector(time);
             var evictions = chooser.Choose(state);
             new GangReservation(time).Update(state, gang => chooser.TryPreemptFor(state, gang, evictions));
+            chooser.ChooseForFrameworks(state);
+            chooser.ChooseRevocable(state);
             var (explanations, shares) = (new Dictionary<PodClass, FitDiagnosis>(), new QueueShares(state));
             foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, shares);
             QueueStatuses.Of(state);

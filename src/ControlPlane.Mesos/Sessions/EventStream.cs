@@ -150,6 +150,8 @@ internal sealed class EventStream(FrameworkCache cache, string role, TimeProvide
             Scalar("disk", offer.AmountOf("ephemeral-storage").Value / TaskPods.Mebibyte),
             new() { Name = "ports", Type = ValueKind.Ranges, Ranges = new() { Range = { ports } } },
         ];
+        // Disk and ports are never oversubscribed.
+        if (offer.Spec.Revocable == true) (resources[0].Revocable, resources[1].Revocable) = (new(), new());
         resources.RemoveAll(resource => resource is { Scalar.Value: 0 } or { Ranges.Range.Count: 0 });
         resources.ForEach(resource => (resource.Role, resource.AllocationInfo) = ("*", allocation));
         var attributes = offer.Spec.NodeLabels?.Select(label =>

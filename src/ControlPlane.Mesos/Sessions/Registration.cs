@@ -54,6 +54,26 @@ internal sealed class Registration(ControllerContext context)
     public async Task<ResourceObject> RegisterAsync(
         MesosPrincipal user, FrameworkInfo info, CancellationToken cancellationToken)
     {
+        var stored = await StoreAsync(user, info, cancellationToken);
+        var isRevocable = info.Capabilities.Any(capability => capability.Type == CapabilityType.RevocableResources);
+        if (isRevocable == (stored.As<Framework>().Spec.Revocable == true)) return stored;
+        try
+        {
+            var patch = new JsonObject { ["spec"] = new JsonObject { ["revocable"] = isRevocable } };
+            return await PatchAsync(context.Client, stored.Key, patch, cancellationToken);
+        }
+        catch (ApiException rejection) when (isRevocable && rejection.Status.Code == 403)
+        {
+            // The field needs version level 4. Below that, the framework still gets regular offers.
+            context.Events.Record("mesos",
+                Plan.EventOnCreate(stored.As<Framework>(), "Warning", "NoRevocableOffers", rejection.Message));
+            return stored;
+        }
+    }
+
+    private async Task<ResourceObject> StoreAsync(
+        MesosPrincipal user, FrameworkInfo info, CancellationToken cancellationToken)
+    {
         var seconds = Math.Max(0, (long)Math.Ceiling(info.FailoverTimeout));
         var metadata = new JsonObject
         {

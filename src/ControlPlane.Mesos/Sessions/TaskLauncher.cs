@@ -69,7 +69,7 @@ internal sealed class TaskLauncher(FrameworkCache cache, EventStream events, IRe
             var duplicate = group.Tasks.Select(task => task.TaskId.Value)
                 .FirstOrDefault(id => !ids.Add(id) || find(id) is { Acknowledged: not UpdateStage.Terminal });
             var problem = duplicate is not null ? $"task_id \"{duplicate}\" is in use; choose another"
-                : TaskValidation.ProblemOf(group.Tasks, group.Executor, offer.Spec.NodeName);
+                : TaskValidation.ProblemOf(group.Tasks, group.Executor, offer.Spec);
             if (problem is null) valid.Add(group);
             else Reject(group, ApiErrors.BadRequest(problem));
         }

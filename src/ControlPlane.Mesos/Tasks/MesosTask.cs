@@ -118,6 +118,9 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
 
         return Container?.State switch
         {
+            _ when Pod is { IsFinished: true, Status.Reason: "Evicted" } && Reclaiming.IsRevocable(Pod) =>
+                Update(TaskState.TaskKilled, Reason.ContainerPreempted, Pod.Status.Message),
+            { Terminated: not null } when Pod.Status.Reason == "Evicted" && Reclaiming.IsRevocable(Pod) => null,
             // The exit code of a task that was stopped is no result: many handle SIGTERM and exit with 0.
             { Terminated.Reason: AgentAnnotations.UnhealthyReason } =>
                 Update(TaskState.TaskKilled, null, "The task failed its health check"),

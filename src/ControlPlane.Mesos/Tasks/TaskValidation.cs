@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Mesos.Protocol;
 
@@ -13,19 +14,19 @@ internal static class TaskValidation
 
     /// <param name="executor">The executor of a task group, or null for a single task.</param>
     /// <returns>Null if the tasks are valid.</returns>
-    public static string? ProblemOf(IReadOnlyList<TaskInfo> tasks, ExecutorInfo? executor, string nodeName) =>
+    public static string? ProblemOf(IReadOnlyList<TaskInfo> tasks, ExecutorInfo? executor, OfferSpec offer) =>
         executor?.Command is not null ? CustomExecutor
         : tasks.Count > GroupSizeMax ? $"a task group has at most {GroupSizeMax} tasks"
         : tasks.DistinctBy(task => (TaskPods.ImageOf(task) is null, TaskPods.IsBridged(task))).Count() > 1
             ? "the tasks of a group must have the same network, and either all or none must have an image"
         : ProblemOf(executor?.Container)
-            ?? tasks.Select(task => ProblemOf(task, nodeName)).FirstOrDefault(problem => problem is not null);
+            ?? tasks.Select(task => ProblemOf(task, offer)).FirstOrDefault(problem => problem is not null);
 
-    private static string? ProblemOf(TaskInfo task, string nodeName) => task switch
+    private static string? ProblemOf(TaskInfo task, OfferSpec offer) => task switch
     {
         { TaskId.Value.Length: > IdLengthMax } => $"task_id must have at most {IdLengthMax} characters",
         { Executor: not null } => CustomExecutor,
-        _ when task.AgentId?.Value != nodeName => $"agent_id must be that of the offer, \"{nodeName}\"",
+        _ when task.AgentId?.Value != offer.NodeName => $"agent_id must be that of the offer, \"{offer.NodeName}\"",
         { Command: null } => "command is required; set its shell to false to run an image's entrypoint",
         { Command.Value: "" } when task.Command.Shell || TaskPods.ImageOf(task) is null => "command.value is required",
         { Command.Uris.Count: > 0 } => "command.uris is not supported; download in the command, or use an image",
@@ -44,6 +45,9 @@ internal static class TaskValidation
         { Resources.Count: 0 } => "resources is required",
         _ when task.Resources.SelectMany(TaskPods.PortsOf).Skip(DynamicPorts.Count).Any() =>
             "resources has more ports than were offered",
+        _ when task.Resources.FirstOrDefault(one =>
+            (one.Revocable is not null) != (offer.Revocable == true && one.Name is "cpus" or "mem")) is { } other =>
+            $"resource \"{other.Name}\" must be revocable exactly if it is in the offer; copy that field from there",
         _ => ProblemOf(task.Container) ?? task.Resources.Select(ProblemOf).FirstOrDefault(found => found is not null),
     };
 
@@ -63,8 +67,7 @@ internal static class TaskValidation
     {
         { Role: not ("" or "*") } or { Reservation: not null } or { Reservations.Count: > 0 } =>
             $"resource \"{resource.Name}\": reservations are not supported; give the queue a guarantee",
-        { Disk: not null } or { Revocable: not null } =>
-            $"resource \"{resource.Name}\": persistent volumes and revocable resources are not supported",
+        { Disk: not null } => $"resource \"{resource.Name}\": persistent volumes are not supported",
         { Name: "ports", Ranges: not null } => null,
         { Name: "cpus" or "mem" or "disk", Scalar.Value: >= 0 and <= ScalarMax } or { Scalar.Value: 0 } => null,
         _ => $"resource \"{resource.Name}\" was not offered in this form; use positive cpus, mem and disk, and ports",

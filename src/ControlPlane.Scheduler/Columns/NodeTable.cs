@@ -9,7 +9,7 @@ namespace ControlPlane.Scheduler.Columns;
 /// The nodes in columnar form: one row per node and one column per resource. Rows of removed nodes are reused, lowest
 /// first, so placements depend only on the order of events. Not thread-safe.
 /// </summary>
-public sealed class NodeTable
+public sealed partial class NodeTable
 {
     // The free "pods" amount of an unused row. It is negative, so the row is never chosen.
     private const long Absent = long.MinValue / 4;
@@ -38,10 +38,10 @@ public sealed class NodeTable
     public const string GpuName = "nvidia.com/gpu";
 
     /// <summary>The CPU column, in millicores.</summary>
-    internal const int CpuResource = 0;
+    public const int CpuResource = 0;
 
     /// <summary>The memory column, in bytes.</summary>
-    internal const int MemoryResource = 1;
+    public const int MemoryResource = 1;
 
     // A reader that falls further behind than this many changes rescans every row.
     private const int ChangesRetained = 4096;
@@ -180,8 +180,11 @@ public sealed class NodeTable
         return amount.Resource == _gpu ? Math.Min(free, Gpus.UsableOf(row, amount.Amount)) : free;
     }
 
-    /// <summary>Returns the cluster's total allocatable amount of a resource. Host ports are not summed.</summary>
-    public Int128 TotalOf(int resource) => _totals[resource];
+    /// <summary>
+    /// Returns the cluster's total of a resource, on which shares are based. It is 0 for host ports, and for either the
+    /// revocable columns or all others, depending on <see cref="SharesRevocable"/>.
+    /// </summary>
+    public Int128 TotalOf(int resource) => IsRevocable(resource) == SharesRevocable ? _totals[resource] : 0;
 
     /// <summary>Returns the largest allocatable amount of a resource on any node.</summary>
     public long LargestOf(int resource) => _allocatable[resource].Take(RowCount).Append(0).Max();
@@ -195,7 +198,7 @@ public sealed class NodeTable
     internal long GpuMilliOf(ImmutableArray<ResourceAmount> requests) => AmountOf(requests, _gpu);
 
     /// <summary>Returns the amount of one resource in a pod's requests.</summary>
-    internal static long AmountOf(ImmutableArray<ResourceAmount> requests, int resource)
+    public static long AmountOf(ImmutableArray<ResourceAmount> requests, int resource)
     {
         foreach (var request in requests)
         {
@@ -264,6 +267,7 @@ public sealed class NodeTable
         foreach (var amount in allocatable) wanted[amount.Resource] = amount.Amount;
         for (var resource = 0; resource < wanted.Length; resource++)
         {
+            if (IsRevocable(resource)) continue;
             if (_isHostPort[resource]) wanted[resource] = _allocatableMax[resource];
             else _totals[resource] += wanted[resource] - _allocatable[resource][row];
             if (resource == _gpu) Gpus.Resize(row, _allocatable[resource][row], wanted[resource]);

@@ -9,6 +9,7 @@ namespace ControlPlane.Scheduler.Preemption;
 /// <list type="bullet">
 /// <item>A covered pod may preempt borrowers in other queues, and any lower-priority pod in its own queue.</item>
 /// <item>A pod that would borrow may preempt only lower-priority borrowers in its own queue.</item>
+/// <item>A pod above the preemptible tier may preempt any revocable pod, for its pod slot, ports or disk.</item>
 /// </list>
 /// <para>Preemption cannot loop, because each one increases a bounded, lexicographically ordered vector: the number of
 /// covered running pods per priority, then the number of all running pods per priority, each from the highest priority
@@ -31,14 +32,18 @@ public sealed record PreemptingPod(PodClass Class, QueueNode Queue, int Priority
     public QueueNode? Guarantee { get; init; }
 
     /// <summary>Returns whether this pod may preempt the candidate.</summary>
-    public bool MayPreempt<T>(VictimCandidate<T> candidate) => candidate.Queue == Queue
+    public bool MayPreempt<T>(VictimCandidate<T> candidate) => Displaces(candidate) || (candidate.Queue == Queue
         ? candidate.Priority < Priority && (IsCovered || candidate.IsBorrowing)
-        : IsCovered && candidate.IsBorrowing;
+        : IsCovered && candidate.IsBorrowing);
 
     /// <summary>Returns the cost of preempting a pod, as a sort key. The lowest is preempted first.</summary>
     internal (bool IsLate, int Tier, int Priority) LossOf<T>(VictimCandidate<T> candidate) =>
+        Displaces(candidate) ? (false, -(int)QueueTier.Preemptible - 1, candidate.Priority)
         // A queue that already has its share preempts its own pods first, since another queue would reclaim its
         // capacity.
-        (candidate.Queue == Queue == IsWithinShare, -(int)(candidate.Queue?.Tier ?? QueueTier.Preemptible),
+        : (candidate.Queue == Queue == IsWithinShare, -(int)(candidate.Queue?.Tier ?? QueueTier.Preemptible),
             candidate.Priority);
+
+    private bool Displaces<T>(VictimCandidate<T> candidate) =>
+        candidate.Class.IsRevocable && Queue.Tier != QueueTier.Preemptible;
 }

@@ -194,7 +194,8 @@ public static class VictimSearch
 
                 for (var i = 0; i < _excess.Count; i++)
                 {
-                    if (_excess[i].Resource == resource && _excess[i].Queue.Contains(holder.Queue))
+                    if (_excess[i].Resource == tree.Table.RegularOf(resource)
+                        && _excess[i].Queue.Contains(holder.Queue))
                     {
                         _belowLimits[i] -= sign * (Int128)amount;
                     }

@@ -21,6 +21,9 @@ public sealed class QueueNode
     /// <summary>This queue if it has a guarantee, or else the nearest ancestor with one, or null.</summary>
     public QueueNode? NearestGuaranteed => Settings.Guarantee.IsEmpty ? Parent?.NearestGuaranteed : this;
 
+    /// <summary>False if this queue or an ancestor has opted out of revocable capacity.</summary>
+    public bool UsesRevocable => Settings.UsesRevocable && Parent?.UsesRevocable != false;
+
     /// <summary>Returns whether a queue is this one or one of its descendants.</summary>
     public bool Contains(QueueNode? queue)
     {

@@ -21,4 +21,7 @@ public sealed record QueueSettings(string Name, string? ParentName = null)
 
     /// <summary>The maximum usage of the queue and its descendants. Omitted resources are unlimited.</summary>
     public ImmutableArray<ResourceAmount> Limit { get; init; } = [];
+
+    /// <summary>If false, neither the queue nor its descendants use revocable capacity.</summary>
+    public bool UsesRevocable { get; init; } = true;
 }

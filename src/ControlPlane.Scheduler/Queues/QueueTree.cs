@@ -124,8 +124,8 @@ public sealed class QueueTree
         {
             foreach (var (resource, amount) in node.Settings.Limit)
             {
-                var requested = AmountOf(requests, resource);
-                if (requested > 0 && UsageOf(node, resource) + requested > amount) return (node, resource);
+                var requested = LimitedAmountOf(requests, resource);
+                if (requested > 0 && LimitedUsageOf(node, resource) + requested > amount) return (node, resource);
             }
         }
 
@@ -141,7 +141,7 @@ public sealed class QueueTree
         {
             foreach (var (resource, limit) in node.Settings.Limit)
             {
-                if (AmountOf(requests, resource) > 0 && UsageOf(node, resource) > limit) return true;
+                if (LimitedAmountOf(requests, resource) > 0 && LimitedUsageOf(node, resource) > limit) return true;
             }
         }
 
@@ -158,8 +158,8 @@ public sealed class QueueTree
         {
             foreach (var (resource, limit) in node.Settings.Limit)
             {
-                var requested = AmountOf(requests, resource);
-                var excess = UsageOf(node, resource) + requested - limit;
+                var requested = LimitedAmountOf(requests, resource);
+                var excess = LimitedUsageOf(node, resource) + requested - limit;
                 if (requested > 0 && excess > 0) yield return (node, resource, excess);
             }
         }
@@ -191,6 +191,22 @@ public sealed class QueueTree
     /// <summary>Returns the usage of a resource by a queue and its descendants.</summary>
     public Int128 UsageOf(QueueNode queue, int resource) =>
         SlotOf(resource) is var slot and >= 0 && slot < queue.Used.Length ? queue.Used[slot] : 0;
+
+    /// <summary>Returns the usage that counts toward a limit, which includes revocable capacity.</summary>
+    public Int128 LimitedUsageOf(QueueNode queue, int resource)
+    {
+        Int128 sum = 0;
+        foreach (var column in _resources)
+        {
+            if (_table.RegularOf(column) == resource) sum += UsageOf(queue, column);
+        }
+
+        return sum;
+    }
+
+    /// <summary>Whether any queue uses revocable capacity.</summary>
+    public bool HasRevocableUsage =>
+        _resources.Exists(column => _table.IsRevocable(column) && UsageOf(_root, column) > 0);
 
     /// <summary>Returns the usage of all resources by a queue and its descendants.</summary>
     public Dictionary<int, Int128> UsageOf(QueueNode queue) =>
@@ -417,6 +433,16 @@ public sealed class QueueTree
         }
 
         return fill < 0 ? 1 : fill;
+    }
+
+    private long LimitedAmountOf(ImmutableArray<ResourceAmount> requests, int resource)
+    {
+        foreach (var request in requests)
+        {
+            if (_table.RegularOf(request.Resource) == resource) return request.Amount;
+        }
+
+        return 0;
     }
 
     private static long AmountOf(ImmutableArray<ResourceAmount> requests, int resource)

@@ -17,6 +17,7 @@ public sealed class PodClass
     private const int WasteMilliMax = 166;
 
     private AdmittedRows? _admitted;
+    private PodClass? _revocable;
     private long _unschedulableAt;
     private (long Capacity, bool FitsEmptyNode) _possible;
 
@@ -44,13 +45,36 @@ public sealed class PodClass
     /// <summary>The inter-pod rules and scheduling preferences.</summary>
     public AffinityProfile Affinity { get; init; } = AffinityProfile.None;
 
+    /// <summary>The class that <see cref="AsRevocable"/> derived this one from, or null.</summary>
+    public PodClass? Regular { get; private init; }
+
+    public bool IsRevocable => Regular is not null;
+
+    /// <summary>Returns the class of the same pods on revocable capacity. They spread, to keep headroom.</summary>
+    public PodClass AsRevocable(NodeTable table) => IsRevocable ? this
+        : _revocable ??= new(table.RevocableOf(Requests), Constraints, isSpreading: true)
+        {
+            Affinity = Affinity,
+            Regular = this,
+        };
+
+    /// <summary>Returns whether it requests CPU or memory, and no GPUs, huge pages or extended resources.</summary>
+    public bool CanBeRevocable(NodeTable table) =>
+        Dimensions.Any(asked => asked.Resource is NodeTable.CpuResource or NodeTable.MemoryResource)
+        && Dimensions.All(asked => table.IsHostPort(asked.Resource)
+            || table.ResourceName(asked.Resource) is "cpu" or "memory" or "pods" or "ephemeral-storage");
+
+    /// <summary>Returns whether a node has the resources for one more such pod, ignoring constraints.</summary>
+    public bool FitsOn(NodeTable table, int row) => Shape.FitsOn(table, row);
+
     /// <summary>Returns whether the class fit no node, and nothing that could help has changed since.</summary>
     public bool IsKnownUnschedulable(NodeTable table) => _unschedulableAt == VersionOf(table);
 
     /// <summary>Returns whether such a pod would fit on some node if that node were empty.</summary>
     public bool FitsEmptyNode(NodeTable table)
     {
-        if (_possible.Capacity == table.CapacityVersion) return _possible.FitsEmptyNode;
+        var version = table.CapacityVersion + (IsRevocable ? table.RevocableVersion : 0);
+        if (_possible.Capacity == version) return _possible.FitsEmptyNode;
         var rows = EligibleRows(table);
         var isPossible = false;
         for (var row = 0; row < table.RowCount && !isPossible; row++)
@@ -62,7 +86,7 @@ public sealed class PodClass
             }
         }
 
-        _possible = (table.CapacityVersion, isPossible);
+        _possible = (version, isPossible);
         return isPossible;
     }
 
@@ -145,10 +169,10 @@ public sealed class PodClass
     /// <summary>Marks the class as unschedulable for the table's current state.</summary>
     internal void MarkUnschedulable(NodeTable table) => _unschedulableAt = VersionOf(table);
 
-    // Both versions only increase, so the sum changes whenever either does.
+    // The versions only increase, so the sum changes whenever one does.
     private long VersionOf(NodeTable table)
     {
-        var version = table.AvailabilityVersion;
+        var version = table.AvailabilityVersion + (IsRevocable ? table.RevocableVersion : 0);
         foreach (var rule in Affinity.Rules) version += rule.Pods.Version;
         return version;
     }

@@ -76,6 +76,8 @@ internal sealed class TestApi : FaultInjectingClient
     /// <summary>Returns a client that is authorized and admitted as another user.</summary>
     public IResourceClient For(Caller caller) => _api.For(caller);
 
+    public int VersionFloor { set => _store.VersionFloor = value; }
+
     public long Revision => _store.Latest.Revision.Value;
 
     /// <summary>Returns all objects of a kind, sorted by namespace and name.</summary>

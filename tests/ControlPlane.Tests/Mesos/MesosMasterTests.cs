@@ -179,6 +179,43 @@ public sealed class MesosMasterTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_framework_with_the_capability_gets_revocable_resources_after_declining_the_regular_ones()
+    {
+        _cluster.SetReclaim(true);
+        _cluster.AddPod("web", 3);
+        await _cluster.BoundAsync("web");
+        _cluster.Report("n", 2);
+        await SubscribeAsync(capabilities: "{'type':'PARTITION_AWARE'},{'type':'REVOCABLE_RESOURCES'}");
+        var regular = (await NextAsync(EventType.Offers)).Offers.Offers[0];
+        Assert.All(regular.Resources, resource => Assert.Null(resource.Revocable));
+        await CallAsync(
+            Parse($"{{'type':'DECLINE','decline':{{'offer_ids':[{regular.Id}],'filters':{{'refuse_seconds':0}}}}}}"));
+
+        var offer = (await NextAsync(EventType.Offers)).Offers.Offers[0];
+        Assert.Equal([("cpus", 3), ("mem", 8192)],
+            offer.Resources.Where(one => one.Revocable is not null).Select(one => (one.Name, one.Scalar.Value)));
+        var launch = Launch(TaskOf("good", Sleep).Replace("'cpus'", "'cpus','revocable':{}"), TaskOf("bad", Sleep));
+        await CallAsync(Parse($"{{'type':'ACCEPT','accept':{{'offer_ids':[{offer.Id}],'operations':[{launch}]}}}}"));
+        Assert.Contains("must be revocable", (await UpdateAsync()).Message);
+        Assert.StartsWith("good", Assert.Single(_cluster.Api.All<Pod>(), Reclaiming.IsRevocable).Metadata.Name);
+        _cluster.Api.Patch(
+            _cluster.Api.All(Pod.Resource)[0].Key, Given.Parse("{'status':{'phase':'Failed','reason':'Evicted'}}"));
+        Assert.Equal(Reason.ContainerPreempted, (await UpdateAsync()).Reason);
+
+        await SubscribeAsync();
+        Assert.False(Assert.Single(_cluster.Api.All<Framework>()).Spec.Revocable);
+    }
+
+    [Fact]
+    public async Task Below_version_level_4_a_framework_with_the_capability_still_gets_regular_offers()
+    {
+        _cluster.Api.VersionFloor = 3;
+        await SubscribeAsync(capabilities: "{'type':'REVOCABLE_RESOURCES'}");
+        await NextAsync(EventType.Offers);
+        Assert.Null(Assert.Single(_cluster.Api.All<Framework>()).Spec.Revocable);
+    }
+
+    [Fact]
     public async Task A_disconnected_framework_loses_its_offers_and_is_removed_after_its_failover_timeout()
     {
         await SubscribeAsync();
@@ -226,9 +263,11 @@ public sealed class MesosMasterTests : IAsyncDisposable
         await CallAsync(Parse($"{{'type':'ACCEPT','accept':{{'offer_ids':[{offer.Id}],'operations':[{operation}]}}}}"));
     }
 
-    private async Task SubscribeAsync(string role = "*", MesosPrincipal? user = null)
+    private async Task SubscribeAsync(string role = "*", MesosPrincipal? user = null, string capabilities = "")
     {
         var subscribe = new Subscribe { FrameworkInfo = new() { Id = _id, Role = role, FailoverTimeout = 3 } };
+        subscribe.MergeFrom(Parse(
+            $"{{'type':'SUBSCRIBE','subscribe':{{'framework_info':{{'capabilities':[{capabilities}]}}}}}}").Subscribe);
         _session = await _master.SubscribeAsync(user ?? _user, new() { Subscribe = subscribe }, _deadline.Token);
         if (_events is not null) await _events.DisposeAsync();
         _events = _session.Events.ReadAsync(_deadline.Token).GetAsyncEnumerator();

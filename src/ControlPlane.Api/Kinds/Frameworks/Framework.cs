@@ -59,6 +59,12 @@ public sealed record FrameworkSpec
 
     /// <summary>An arbitrary string. Changing it makes declined nodes eligible again.</summary>
     public string? ReviveToken { get; init; }
+
+    /// <summary>
+    /// Whether to offer capacity that other pods request and leave idle, when regular capacity is short.
+    /// </summary>
+    [Field(Since = 4)]
+    public bool? Revocable { get; init; }
 }
 
 /// <summary>The framework's queue, share, offers and tasks.</summary>

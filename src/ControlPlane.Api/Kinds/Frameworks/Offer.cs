@@ -70,6 +70,12 @@ public sealed record OfferSpec
 
     /// <summary>The deadline for a response. The offer can be rescinded earlier.</summary>
     public DateTimeOffset ExpiresAt { get; init; }
+
+    /// <summary>
+    /// Whether the CPU and memory are lent by other pods. Its tasks can then be throttled or evicted at any time.
+    /// </summary>
+    [Field(Since = 4)]
+    public bool? Revocable { get; init; }
 }
 
 /// <summary>The framework's response.</summary>

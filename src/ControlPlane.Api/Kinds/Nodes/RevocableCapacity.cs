@@ -20,6 +20,8 @@ public sealed class RevocableCapacity(long cpuMilli, long memoryBytes, DateTimeO
 
     public long MemoryBytes => memoryBytes;
 
+    public DateTimeOffset Time => time;
+
     /// <summary>Returns a node's report, or null if it has no valid one or is not ready.</summary>
     public static RevocableCapacity? Of(Node node) =>
         node.Metadata.Annotations?.GetValueOrDefault(Annotation)?.Split(',', '=')

@@ -57,6 +57,12 @@ public sealed record QueueSpec
     /// The number of pending pods that may be scheduled ahead of one that would waste much of a GPU. Defaults to 0.
     /// </summary>
     public int? Overtaking { get; init; }
+
+    /// <summary>
+    /// Whether the queue and its descendants may use capacity that other pods request and leave idle. Defaults to true.
+    /// </summary>
+    [Field(Since = 4)]
+    public bool? Revocable { get; init; }
 }
 
 /// <summary>The queue's usage, entitlement and pending demand.</summary>

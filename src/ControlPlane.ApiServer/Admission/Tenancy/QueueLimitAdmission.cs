@@ -99,7 +99,8 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         var allocatable = AmountsOf(values.All<Node>(view, null).Select(found => found.Object)
             .FirstOrDefault(node => node.Metadata.Name == nodeName)?.Status.Allocatable);
         var bound = Sum(values.All<Pod>(view, null).Select(found => found.Object)
-            .Where(pod => pod.Spec.NodeName == nodeName && !pod.IsFinished).SelectMany(DemandOf));
+            .Where(pod => pod.Spec.NodeName == nodeName && !pod.IsFinished && !Reclaiming.IsRevocable(pod))
+            .SelectMany(DemandOf));
         var used = UsageOf(view, namespaces);
         foreach (var name in increased)
         {

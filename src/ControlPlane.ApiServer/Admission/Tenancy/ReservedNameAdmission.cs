@@ -81,6 +81,10 @@ internal sealed class ReservedNameAdmission : AdmissionPlugin
             request.Object!.Metadata().ObjectOrNew("annotations")[row.Name] = ValueOf(request.OldObject, row);
             request.Warnings.Add($"{PathOf(row)}: cannot be removed: the system sets it");
         }
+        else if (row.IsFinal)
+        {
+            throw Invalid("it is set when the pod is placed, and cannot change; recreate the pod");
+        }
         else if (!isAdministrator)
         {
             throw Invalid("only the system or an administrator may change it; leave it as it is");

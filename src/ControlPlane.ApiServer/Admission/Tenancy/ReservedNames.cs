@@ -29,7 +29,11 @@ internal enum ReservedFor
     Creator,
 }
 
-internal sealed record ReservedAnnotation(ResourceDescriptor Resource, string Name, ReservedFor Writer);
+internal sealed record ReservedAnnotation(ResourceDescriptor Resource, string Name, ReservedFor Writer)
+{
+    /// <summary>Whether only the writer can set it, and not even an administrator can change it afterward.</summary>
+    public bool IsFinal { get; init; }
+}
 
 /// <summary>An object in <c>kube-system</c>.</summary>
 /// <param name="Name">The name. A final <c>*</c> matches any suffix, and a final <c>HASH</c> 32 hex digits.</param>
@@ -61,7 +65,7 @@ internal static class ReservedNames
         new(Pod.Resource, RuntimeClassAdmission.HandlerAnnotation, ReservedFor.System),
         new(Pod.Resource, Pod.GpusAnnotation, ReservedFor.Scheduler),
         new(Pod.Resource, Offer.Annotation, ReservedFor.Scheduler),
-        new(Pod.Resource, Reclaiming.RevocableAnnotation, ReservedFor.Scheduler),
+        new(Pod.Resource, Reclaiming.RevocableAnnotation, ReservedFor.Scheduler) { IsFinal = true },
         // Pod Security checks it only on create.
         new(Pod.Resource, DynamicPorts.Annotation, ReservedFor.Creator),
         new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),

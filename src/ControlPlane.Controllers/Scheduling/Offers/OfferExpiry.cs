@@ -17,11 +17,14 @@ internal static class OfferExpiry
     public static void Check(ClusterState state)
     {
         var (offers, nodes) = (state.Offers, state.Nodes);
+        if (offers.All.Any(offer => offer.IsRevocable)) state.Revocable.Refresh();
         HashSet<HeldOffer>? contended = null;
         foreach (var offer in offers.All.Where(offer => offer.End is null))
         {
             var (age, row) = (offers.Now - offer.MadeAt, nodes.RowOf(offer.NodeName));
             if (offer.Framework.View is null || row == BestFit.None || !offer.Framework.Size.IsAdmittedBy(nodes, row)
+                || (offer.IsRevocable
+                    && (offer.Framework.View.Spec.Revocable != true || offers.QueueOf(offer)?.UsesRevocable == false))
                 || (age >= OvercommitTolerance && offers.IsOvercommitted(offer)
                     && offers.On(offer.NodeName).All(other => other.End is null)))
             {
@@ -40,7 +43,10 @@ internal static class OfferExpiry
     {
         var pods = state.Queues.All.SelectMany(queue => queue.Classes.Keys.Select(wanted => (wanted, queue))).ToList();
         var tasks = state.Frameworks.All.Where(one => one is { Offers.Count: 0, WantedCount: > 0 })
-            .Select(one => (wanted: one.Unit, queue: state.Queues.Of(one.Name.Namespace!)));
+            .SelectMany(one => one.View!.Spec.Revocable == true ? [one.Unit, one.RevocableUnit] : new[] { one.Unit },
+                (one, wanted) => (wanted, queue: state.Queues.Of(one.Name.Namespace!)));
+        pods.AddRange(state.Revocable.Queues.SelectMany(queue => state.Revocable.CandidatesOf(queue, _ => true)
+            .Select(pod => (pod.Class.AsRevocable(state.Nodes), queue))));
         return [.. pods.Union(tasks).Where(one => one.queue.Node is not null)
             .SelectMany(one => state.Offers.Blocking(one.wanted, one.queue.Node!))];
     }

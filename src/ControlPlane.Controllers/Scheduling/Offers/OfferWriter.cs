@@ -124,9 +124,10 @@ internal sealed class OfferWriter(ControllerContext context, ClusterState state)
             NodeName = offer.NodeName,
             NodeLabels = nodes.AttributesOf(nodes.RowOf(offer.NodeName))!.Labels
                 .ToImmutableSortedDictionary(StringComparer.Ordinal),
-            Resources = offer.Requests.Where(request => !nodes.IsHostPort(request.Resource)).ToDictionary(
-                request => nodes.ResourceName(request.Resource),
-                request => PodDemand.QuantityOf(nodes.ResourceName(request.Resource), request.Amount).ToString()),
+            Resources = offer.Requests.Where(request => !nodes.IsHostPort(request.Resource))
+                .Select(request => (Name: nodes.ResourceName(nodes.RegularOf(request.Resource)), request.Amount))
+                .ToDictionary(one => one.Name, one => PodDemand.QuantityOf(one.Name, one.Amount).ToString()),
+            Revocable = offer.IsRevocable ? true : null,
             // Consecutive ports have the same distance from their index.
             HostPorts = [.. offer.Ports.Index().GroupBy(port => port.Item - port.Index, port => port.Item)
                 .Select(run => new PortRange(run.First(), run.Last()))],

@@ -28,7 +28,8 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     public async Task<bool> PreemptAsync(ClusterState state, CancellationToken cancellationToken)
     {
         await CapGracePeriodsAsync(state, cancellationToken);
-        if (!state.Waiting.Any() || context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
+        if (!state.Waiting.Any() && !state.Demanding.Any()) return false;
+        if (context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
         var start = context.Time.GetTimestamp();
         // Rescinding an offer loses no work, so offered capacity is taken before any pod is preempted.
         var (evictions, isChanged) = state.Offers.WhileLifted(() =>
@@ -43,6 +44,9 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
             state.Offers.End(offer, OfferEnd.Rescinded);
         }
 
+        var tasks = _selector.ChooseForFrameworks(state);
+        evictions.AddRange(_selector.ChooseRevocable(state));
+        isChanged |= tasks.Count + evictions.Count > 0;
         _pausedAt = context.Time.GetTimestamp();
         _pause = context.Time.GetElapsedTime(start, _pausedAt) * PauseFactor;
         var isDone = true;
@@ -50,10 +54,18 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         {
             foreach (var victim in eviction.Victims)
             {
-                isDone &= await EvictAsync(state, victim, eviction.Pod, cancellationToken);
+                isDone &= await EvictAsync(state, victim, Claimant.Of(eviction.Pod), cancellationToken);
             }
 
             await reports.ReportAsync(eviction.Pod, eviction.Message, eviction.Pod.NodeName, cancellationToken);
+        }
+
+        foreach (var (task, victims) in tasks)
+        {
+            foreach (var victim in victims)
+            {
+                isDone &= await EvictAsync(state, victim, Claimant.Of(state, task), cancellationToken);
+            }
         }
 
         // An immediate retry would be rejected again.
@@ -68,19 +80,20 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         {
             if (!await DeleteAsync(borrower, GraceCap.Seconds, cancellationToken)) continue;
             borrower.IsGraceCapped = true;
-            Record(borrower, $"Grace period cut to {GraceCap.Seconds} s: queue \"{claimant.Guarantee}\" needs its "
-                + "guaranteed capacity");
+            Record(borrower, $"Grace period cut to {GraceCap.Seconds} s: " + (borrower.Class.IsRevocable
+                ? "it runs on revocable capacity" : $"queue \"{claimant.Guarantee}\" needs its guaranteed capacity"));
         }
     }
 
     /// <returns>False if the server rejected the deletion and the victim keeps running.</returns>
     private async Task<bool> EvictAsync(
-        ClusterState state, ScheduledPod victim, ScheduledPod pod, CancellationToken cancellationToken)
+        ClusterState state, ScheduledPod victim, Claimant claimant, CancellationToken cancellationToken)
     {
-        var (purpose, cause) = victim.Queue == pod.Queue
+        var (purpose, cause) = victim.Queue == claimant.Queue
             ? ("a higher priority pod", "")
-            : ($"a pod of queue \"{pod.Queue.Name}\"",
-                $": queue \"{victim.Queue.Name}\" uses more than its share, and queue \"{pod.Queue.Name}\" less");
+            : ($"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"",
+                $": queue \"{victim.Queue.Name}\" uses more than its share, and queue \"{claimant.Queue.Name}\" less");
+        if (victim.Class.IsRevocable) cause = $": it runs on revocable capacity, and {purpose} takes precedence";
         var condition = new JsonObject
         {
             ["type"] = "DisruptionTarget",
@@ -104,13 +117,13 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
                 ClusterState.SchedulerName, $"the condition of {victim.Pod.Key}", rejection.Status.Message);
         }
 
-        if (!await DeleteAsync(victim, GraceCap.For(victim, pod), cancellationToken))
+        if (!await DeleteAsync(victim, GraceCap.For(victim, claimant), cancellationToken))
         {
             state.SetVictim(victim, false);
             return false;
         }
 
-        Record(victim, $"Preempted by pod {pod.Pod.Uid} on node {pod.NodeName}{cause}");
+        Record(victim, $"Preempted by {claimant.Kind} {claimant.Id} on node {claimant.NodeName}{cause}");
         return true;
     }
 

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.Preemption;
@@ -16,7 +17,7 @@ internal sealed record PreemptionDecision(ScheduledPod Pod, string Message, IRea
 /// Selects preemption victims for pods that do not fit: lower-priority pods of the same queue, and pods with which
 /// other queues exceed their share.
 /// </summary>
-internal sealed class VictimSelector(TimeProvider time)
+internal sealed partial class VictimSelector(TimeProvider time)
 {
     // A search over all nodes takes milliseconds in a large cluster, and a repeat for the same pod class much less. One
     // pass does the work of at most this many full searches and leaves the rest to the next pass.
@@ -38,6 +39,7 @@ internal sealed class VictimSelector(TimeProvider time)
     private readonly HashSet<Gang> _failedGangs = [];
     private long _failuresVersion;
     private long _failuresSince;
+    private long _scannedCount;
 
     /// <summary>Whether the last pass stopped before trying every pod.</summary>
     public bool HasMore { get; private set; }
@@ -54,7 +56,7 @@ internal sealed class VictimSelector(TimeProvider time)
         var evictions = new List<PreemptionDecision>();
         var explanations = new Dictionary<PodClass, FitDiagnosis>();
         var shares = new QueueShares(state);
-        var scannedCount = 0L;
+        _scannedCount = 0;
         ForgetFailures(state);
         Starved.Clear();
         // The production tier first, then the queue with the smallest dominant share.
@@ -63,11 +65,12 @@ internal sealed class VictimSelector(TimeProvider time)
             .ThenBy(queue => state.Queues.Tree.DominantShareOf(state.Queues.Tree.UsageOf(queue.Node!))).ToList();
         foreach (var queue in queues)
         {
-            while (CanSearch() && NextOf(state, queue, shares) is var (pod, preemptor))
+            while (CanSearch(state) && NextOf(state, queue, shares) is var (pod, preemptor))
             {
-                var eviction = Search(state, shares, preemptor, out var count);
-                scannedCount += Math.Max(SearchCostMin, count);
-                if (eviction is null)
+                var eviction = SearchWithinBudget(state, shares, preemptor);
+                // A pod that may only displace revocable pods has no claim to offered capacity.
+                if (eviction is null
+                    || (eviction.Victims.IsEmpty && !preemptor.IsCovered && pod.Priority <= queue.LowestPriority))
                 {
                     _failures.Add((queue, pod.Class, pod.Priority));
                     if (pod.Guarantee is not null) Starved.Add(pod);
@@ -82,11 +85,8 @@ internal sealed class VictimSelector(TimeProvider time)
             }
         }
 
-        HasMore = !CanSearch();
+        HasMore = !CanSearch(state);
         return evictions;
-
-        bool CanSearch() =>
-            scannedCount < (long)FullSearchesMax * Math.Max(SearchCostMin, state.Nodes.RowCount);
     }
 
     /// <summary>Selects victims for all pods of a gang that must start together, or for none of them.</summary>
@@ -136,6 +136,17 @@ internal sealed class VictimSelector(TimeProvider time)
         }
     }
 
+    private bool CanSearch(ClusterState state) =>
+        _scannedCount < (long)FullSearchesMax * Math.Max(SearchCostMin, state.Nodes.RowCount);
+
+    private PreemptionCandidate<ScheduledPod>? SearchWithinBudget(
+        ClusterState state, QueueShares shares, PreemptingPod preemptor)
+    {
+        var found = Search(state, shares, preemptor, out var count);
+        _scannedCount += Math.Max(SearchCostMin, count);
+        return found;
+    }
+
     private void SetVictims(ClusterState state, IReadOnlyList<ScheduledPod> victims)
     {
         foreach (var victim in victims) state.SetVictim(victim, true);
@@ -155,8 +166,10 @@ internal sealed class VictimSelector(TimeProvider time)
     private (ScheduledPod Pod, PreemptingPod Preemptor)? NextOf(ClusterState state, PodQueue queue, QueueShares shares)
     {
         if (queue.Waiting.Count == 0) return null;
+        var displaces = queue.Node!.Tier != QueueTier.Preemptible && state.Queues.Tree.HasRevocableUsage;
         // Offers can be rescinded, and a guarantee can cap the grace period of terminating pods.
-        var canReclaim = state.Offers.All.Count > 0 || (state.Terminating.Count > 0 && state.HasGuarantee(queue));
+        var canReclaim = displaces || state.Offers.All.Count > 0
+            || (state.Terminating.Count > 0 && state.HasGuarantee(queue));
 
         // A lone queue is entitled to the whole cluster. Return early, because the rest scans every running pod.
         if (!canReclaim && shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority)
@@ -165,7 +178,7 @@ internal sealed class VictimSelector(TimeProvider time)
         }
 
         var coverage = shares.Of(queue)!;
-        var haveBorrowers = canReclaim || shares.HaveBorrowers;
+        var haveBorrowers = canReclaim || state.Queues.Tree.HasRevocableUsage || shares.HaveBorrowers;
         foreach (var pod in queue.Waiting)
         {
             // Pending pods are sorted by priority.
@@ -177,7 +190,7 @@ internal sealed class VictimSelector(TimeProvider time)
             }
 
             var preemptor = PreemptorOf(state, coverage, pod);
-            if (!preemptor.IsCovered && pod.Priority <= queue.LowestPriority) continue;
+            if (!displaces && !preemptor.IsCovered && pod.Priority <= queue.LowestPriority) continue;
             // Terminating pods will free capacity under the limit. Wait for them to learn how much more is needed.
             if (state.Queues.Tree.FindExceededLimit(queue.Node!, pod.Class.Requests) is var (limited, _)
                 && state.Terminating.Any(leaving => limited.Contains(leaving.Queue.Node)))
@@ -205,7 +218,8 @@ internal sealed class VictimSelector(TimeProvider time)
     {
         var groupVictims = new GroupVictims(preemptor, HolderOf, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any());
         var found = VictimSearch.Find(state.Queues.Tree, preemptor, HoldersOn,
-            (chosen, next) => AreAllowed(state, groupVictims, chosen, next), shares.Memory, out scannedCount);
+            (chosen, next) => next.Class.IsRevocable || AreAllowed(state, groupVictims, chosen, next),
+            shares.Memory, out scannedCount);
         if (found is null || !found.Victims.Any(groupVictims.Has)) return found;
         // Capacity is freed on other nodes too, which invalidates the cached results.
         shares.Memory.Clear();
@@ -214,11 +228,12 @@ internal sealed class VictimSelector(TimeProvider time)
         IEnumerable<VictimCandidate<ScheduledPod>> HoldersOn(int row) =>
             from other in state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
             where other.Phase == SchedulingPhase.Bound && (other.IsTerminating || groupVictims.MayPreempt(other))
+            where other.Class.IsRevocable || !preemptor.Class.IsRevocable
             let companionCount = groupVictims.Has(other) ? other.Gang!.DisruptedWith!.AssignedCount - 1 : 0
             select HolderOf(other) with { CompanionCount = companionCount };
 
         VictimCandidate<ScheduledPod> HolderOf(ScheduledPod pod) => new(pod, pod.Class, pod.Queue.Node, pod.Priority,
-            -pod.AssignedAt, shares.Of(pod.Queue)?.IsBorrowing(pod) == true, pod.IsTerminating)
+            -pod.AssignedAt, !shares.IsShared(pod) || shares.Of(pod.Queue)?.IsBorrowing(pod) == true, pod.IsTerminating)
         {
             Gpus = pod.Gpus,
         };

@@ -55,6 +55,8 @@ internal sealed class ClusterState
         _classes.AffinityTerms.IsExempt = (own, other) => IsolatesTenants && Queues.HasGuaranteeAgainst(own, other);
         Frameworks = new(Nodes);
         Offers = new(Nodes, Queues, Frameworks);
+        Nominations = new(this);
+        Revocable = new(this);
         _packing = new(Nodes);
         _placer = new(this, _packing);
     }
@@ -73,6 +75,17 @@ internal sealed class ClusterState
 
     /// <summary>Whether <see cref="ClusterFeature.TenantIsolation"/> is enabled.</summary>
     public bool IsolatesTenants { get; private set; }
+
+    /// <summary>Whether <see cref="ClusterFeature.Reclaim"/> is enabled.</summary>
+    public bool Reclaims { get; private set; }
+
+    public RevocablePool Revocable { get; }
+
+    public TaskNominations Nominations { get; }
+
+    /// <summary>The frameworks whose unmet demand counts in their queues.</summary>
+    public IEnumerable<ScheduledFramework> Demanding =>
+        Reclaims ? Frameworks.All.Where(framework => framework.DemandCount > 0) : [];
 
     public GangMap Gangs { get; }
 
@@ -114,8 +127,13 @@ internal sealed class ClusterState
     }
 
     /// <param name="switches">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
-    public void SetFeatures(ResourceObject? switches) =>
-        IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(switches?.As<ConfigMap>());
+    public void SetFeatures(ResourceObject? switches)
+    {
+        var (view, reclaimed) = (switches?.As<ConfigMap>(), Reclaims);
+        IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
+        Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
+        if (Reclaims != reclaimed) _version++;
+    }
 
     /// <summary>Returns the queue whose guarantee a pending pod can enforce against borrowers, or null.</summary>
     public QueueNode? GuaranteeOf(ScheduledPod pod) =>
@@ -133,6 +151,7 @@ internal sealed class ClusterState
         Queues.Refresh(_pods.Values);
         Frameworks.Refresh();
         Offers.Refresh();
+        Nominations.Refresh();
         RefreshClasses();
         if (!_haveClaimsChanged) return;
         _haveClaimsChanged = false;
@@ -218,7 +237,9 @@ internal sealed class ClusterState
     public List<ScheduledPod> PromoteNominated()
     {
         var ready = new List<ScheduledPod>();
-        foreach (var pod in InFlight(SchedulingPhase.Nominated))
+        var nominated = InFlight(SchedulingPhase.Nominated);
+        if (nominated.Exists(pod => pod.Class.IsRevocable)) Revocable.Refresh();
+        foreach (var pod in nominated)
         {
             if (pod.Gang?.SelfAndAncestors.Any(gang => gang.Reserved.Count > 0) == true) continue;
             var row = Nodes.RowOf(pod.NodeName!);
@@ -263,7 +284,11 @@ internal sealed class ClusterState
         else UpsertPod(current, isLiveRead: true);
     }
 
-    private PodClass ClassOf(Pod pod) => _classes.Of(pod, Gangs.Of(pod));
+    private PodClass ClassOf(Pod pod)
+    {
+        var regular = _classes.Of(pod, Gangs.Of(pod));
+        return Reclaiming.IsRevocable(pod) ? regular.AsRevocable(Nodes) : regular;
+    }
 
     private void ApplyGroup(CacheChange change)
     {
@@ -315,14 +340,20 @@ internal sealed class ClusterState
             return;
         }
 
+        // The mark is stored with the binding.
+        if (pod.Class.IsRevocable && !pod.Pod.As<Pod>().IsBound) next = next.AsRevocable(Nodes);
         // Once a pod has a node, only its requests and the selections that match it are relevant.
-        if (next.Affinity.Sets.SequenceEqual(pod.Class.Affinity.Sets)
-            && next.Requests.SequenceEqual(pod.Class.Requests))
+        if (!next.Affinity.Sets.SequenceEqual(pod.Class.Affinity.Sets)
+            || !next.Requests.SequenceEqual(pod.Class.Requests) || next.IsRevocable != pod.Class.IsRevocable)
         {
-            return;
+            Reallocate(pod, next);
         }
+    }
 
-        var row = Nodes.RowOf(pod.NodeName);
+    /// <summary>Changes the class of a pod that has a node.</summary>
+    private void Reallocate(ScheduledPod pod, PodClass next)
+    {
+        var row = Nodes.RowOf(pod.NodeName!);
         if (row != BestFit.None) pod.Deallocate(Nodes, row);
         if (pod.Queue.Node is { } queue)
         {
@@ -351,6 +382,8 @@ internal sealed class ClusterState
                 foreach (var pod in pods) pod.Deallocate(Nodes, old);
             }
 
+            Nominations.RemoveOn(name);
+            Revocable.SetReport(name, null);
             Nodes.Remove(name);
             return;
         }
@@ -358,6 +391,7 @@ internal sealed class ClusterState
         var node = change.Latest.As<Node>();
         var isNew = Nodes.RowOf(name) == BestFit.None;
         var row = Nodes.Set(NodeConverter.FactsOf(node), NodeConverter.AllocatableOf(node, Nodes));
+        Revocable.SetReport(name, RevocableCapacity.Of(node));
         if (!isNew) return;
         foreach (var pod in pods) pod.Allocate(Nodes, row);
         foreach (var offer in Offers.On(name)) Offers.Allocate(offer);
@@ -390,6 +424,8 @@ internal sealed class ClusterState
         {
             pod ??= New(item, view);
             UpdateAssignedPod(pod, item);
+            // Another leader may have bound it, to the other kind of capacity.
+            if (Reclaiming.IsRevocable(view) != pod.Class.IsRevocable) Reclassify(pod);
             Move(pod, SchedulingPhase.Bound, view.Spec.NodeName);
         }
         else if (pod?.NodeName is not null && !isLiveRead
@@ -462,6 +498,10 @@ internal sealed class ClusterState
     {
         var before = pod.NodeName;
         _version++;
+        Revocable.OnPodChanged(before);
+        Revocable.OnPodChanged(nodeName);
+        // A pending pod always tries regular capacity first.
+        if (next == SchedulingPhase.Waiting && pod.Class.Regular is { } regular) Reallocate(pod, regular);
         if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.Remove(pod);
         if (before is null && nodeName is not null) pod.StampAssignment(ref _lastArrival);
         var phase = pod.Phase;

@@ -23,6 +23,8 @@ internal sealed class HeldOffer(
 
     public required ImmutableArray<int> Ports { get; init; }
 
+    public bool IsRevocable { get; init; }
+
     public GpuSet Gpus { get; set; }
 
     /// <summary>The time at which this leader made or found it, on the clock of <see cref="OfferMap.Now"/>.</summary>

@@ -134,7 +134,8 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
     {
         if (_tree.FindExceededLimit(queue, wanted.Requests) is var (limited, resource))
         {
-            return _offers.Values.Where(offer => limited.Contains(_charged[offer]) && offer.AmountOf(resource) > 0);
+            return _offers.Values.Where(offer => limited.Contains(_charged[offer]) && offer.Requests.Any(
+                request => request.Amount > 0 && nodes.RegularOf(request.Resource) == resource));
         }
 
         return _byNode.Where(node => nodes.RowOf(node.Key) is var row and not BestFit.None
@@ -150,10 +151,12 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
     {
         var ports = view.Spec.HostPorts.SelectMany(range => range.Ports()).ToList();
         var amounts = PodDemand.Read(view.Spec.Resources).Append(new(NodeTable.DynamicPortsName, ports.Count));
+        var requests = amounts.Select(one => new ResourceAmount(nodes.ResourceId(one.Key), one.Value));
         return new(frameworks.Of(new(view.Metadata.Namespace, view.Spec.Framework)), view.Metadata.Name,
-            view.Spec.NodeName, [.. amounts.Select(one => new ResourceAmount(nodes.ResourceId(one.Key), one.Value))])
+            view.Spec.NodeName, view.Spec.Revocable == true ? nodes.RevocableOf([.. requests]) : [.. requests])
         {
             Count = view.Count,
+            IsRevocable = view.Spec.Revocable == true,
             Ports = [.. ports],
             Gpus = GpuSet.Parse(view.Spec.Gpus) ?? default,
         };

@@ -27,17 +27,13 @@ internal sealed class OfferRound
     private readonly ILookup<PodQueue, ScheduledFramework> _candidates;
     private readonly List<Placement> _placed = [];
     private readonly int _unitsEach;
+    private readonly bool _isRevocable;
 
-    /// <param name="isYielding">
-    /// Whether to leave out the frameworks that have just returned capacity or that decline. They have the smallest
-    /// shares, and would otherwise pass it around among themselves forever.
-    /// </param>
-    public OfferRound(ClusterState state, bool isYielding)
+    public OfferRound(ClusterState state, IEnumerable<ScheduledFramework> frameworks, bool isRevocable = false)
     {
-        _state = state;
-        _candidates = state.Frameworks.All
-            .Where(one => !isYielding || !(one.IsDeclining || state.Offers.Returning.Contains(one)))
-            .Where(one => one.WantedCount > 0 && state.CanTry(one.Unit, state.Queues.Of(one.Name.Namespace!)))
+        (_state, _isRevocable) = (state, isRevocable);
+        _candidates = frameworks
+            .Where(one => one.WantedCount > 0 && state.CanTry(UnitOf(one), state.Queues.Of(one.Name.Namespace!)))
             .ToLookup(one => state.Queues.Of(one.Name.Namespace!));
         _unitsEach = Math.Max(1, UnitsMax / Math.Max(1, _candidates.Sum(queue => queue.Count())));
     }
@@ -51,18 +47,25 @@ internal sealed class OfferRound
         {
             var share = tree.DominantShareOf(framework.Used);
             var step = framework.IsWholeNode
-                ? 1.0 / Math.Max(1, _state.Nodes.NodeCount) : tree.DominantShareOf(framework.Unit.Requests);
+                ? 1.0 / Math.Max(1, _state.Nodes.NodeCount) : tree.DominantShareOf(UnitOf(framework).Requests);
             return Enumerable.Range(0, Math.Min(_unitsEach, framework.WantedCount))
                 .Select(index => (Framework: framework, Share: share + (index * step)));
         }).OrderBy(turn => turn.Share).Select(turn => turn.Framework).ToList();
         return pods with
         {
-            Pods = pods.Pods.AddRange(turns.Select(framework => framework.Unit)),
+            Pods = pods.Pods.AddRange(turns.Select(UnitOf)),
             OnPlaced = (index, row, gpus) =>
             {
                 if (index >= pods.Pods.Length) OnPlaced(turns[index - pods.Pods.Length], pods.Queue, row, gpus);
             },
         };
+    }
+
+    /// <summary>Places one task on a row that has capacity for it.</summary>
+    public void PlaceOn(ScheduledFramework framework, QueueNode queue, int row, GpuSet gpus)
+    {
+        _state.Queues.Tree.Allocate(queue, UnitOf(framework).Requests);
+        OnPlaced(framework, queue, row, UnitOf(framework).Assign(_state.Nodes, row, gpus));
     }
 
     /// <summary>Replaces the round's placements with offers.</summary>
@@ -90,11 +93,13 @@ internal sealed class OfferRound
         }
     }
 
+    private PodClass UnitOf(ScheduledFramework framework) => _isRevocable ? framework.RevocableUnit : framework.Unit;
+
     // A whole node is allocated at once, so that the next turn is based on the true shares.
     private void OnPlaced(ScheduledFramework framework, QueueNode queue, int row, GpuSet gpus)
     {
         var rest = framework.IsWholeNode ? RestOf(queue, row) : [];
-        _placed.Add(new(framework, queue, framework.Unit, row, gpus, rest));
+        _placed.Add(new(framework, queue, UnitOf(framework), row, gpus, rest));
         if (rest.IsEmpty) return;
         _state.Nodes.Allocate(row, rest);
         _state.Queues.Tree.Allocate(queue, rest);
@@ -103,7 +108,8 @@ internal sealed class OfferRound
     private ImmutableArray<ResourceAmount> RestOf(QueueNode queue, int row) =>
     [
         .. from one in WholeNodeResources
-           let resource = _state.Nodes.ResourceId(one.Resource)
+           let regular = _state.Nodes.ResourceId(one.Resource)
+           let resource = _isRevocable ? _state.Nodes.RevocableOf(regular) : regular
            let free = Math.Clamp(_state.Nodes.FreeOf(row, resource), 0, one.Max)
            let excess = _state.Queues.Tree.ExcessOf(queue, [new(resource, free)]).Select(over => over.Amount)
            select new ResourceAmount(resource, (long)Int128.Max(0, free - excess.Append(0).Max())),
@@ -121,6 +127,7 @@ internal sealed class OfferRound
             [.. totals.Where(total => total.Value > 0).Select(total => new ResourceAmount(total.Key, total.Value))])
         {
             Count = (int)totals[pods],
+            IsRevocable = _isRevocable,
             Ports = FreePorts.On(_state, nodeName, portCount),
             Gpus = new(together.Aggregate(0UL, (bits, one) => bits | one.Gpus.Bits)),
         };

@@ -144,6 +144,7 @@ internal sealed class QueueMap
             },
             Guarantee = guarantee,
             Limit = limit,
+            UsesRevocable = spec.Revocable != false && spec.Borrowing != false,
         };
     }
 

@@ -10,10 +10,51 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     /// <inheritdoc cref="ClusterState.Place"/>
     public List<ScheduledPod>? Place(int placementsMax)
     {
-        if (state.Frameworks.All.Count == 0) return Place(placementsMax, null);
-        var placed = state.Offers.Returning.Count > 0 ? Place(placementsMax, new(state, isYielding: true)) : null;
-        state.Offers.Returning.Clear();
-        return placed ?? Place(placementsMax, new(state, isYielding: false));
+        var (frameworks, returning) = (state.Frameworks.All, state.Offers.Returning);
+        // Frameworks that decline or have just returned capacity sit out one round. They have the smallest shares, and
+        // would otherwise pass it around among themselves forever.
+        var placed = returning.Count == 0 ? null
+            : PlaceWith([.. frameworks.Where(one => !one.IsDeclining && !returning.Contains(one))], placementsMax);
+        returning.Clear();
+        return placed ?? PlaceWith(frameworks, placementsMax);
+    }
+
+    private List<ScheduledPod>? PlaceWith(IReadOnlyCollection<ScheduledFramework> frameworks, int placementsMax)
+    {
+        var placed = Place(placementsMax, frameworks.Count == 0 ? null : new(state, frameworks));
+        return placed?.Count > 0 || !state.Revocable.IsOpen ? placed
+            : PlaceRevocable(frameworks, placementsMax) ?? placed;
+    }
+
+    /// <summary>Runs a round on revocable capacity, for the pods and frameworks that found no regular one.</summary>
+    private List<ScheduledPod>? PlaceRevocable(IEnumerable<ScheduledFramework> frameworks, int placementsMax)
+    {
+        var (nodes, pool) = (state.Nodes, state.Revocable);
+        var queues = pool.Queues.ToHashSet();
+        var asking = frameworks.Where(one => one is { View.Spec.Revocable: true, WantedCount: > 0 }
+            && one.Unit.IsKnownUnschedulable(nodes) && pool.Admits(one.Size, state.Queues.Of(one.Name.Namespace!)))
+            .ToList();
+        if (queues.Count + asking.Count == 0) return null;
+        pool.Refresh();
+        using var scope = nodes.ShareRevocable();
+        var offers = new OfferRound(state, asking, isRevocable: true);
+        var (lines, candidates) = (new List<QueueBacklog>(), new List<List<ScheduledPod>>());
+        foreach (var queue in state.Queues.All)
+        {
+            if (queue.Node is not { } node) continue;
+            var pods = !queues.Contains(queue) ? [] : pool.CandidatesOf(queue,
+                    wanted => wanted.IsKnownUnschedulable(nodes) && state.CanTry(wanted.AsRevocable(nodes), queue))
+                .Take(placementsMax).ToList();
+            var line = offers.Extend(queue, new(node, [.. pods.Select(pod => pod.Class.AsRevocable(nodes))]));
+            if (line.Pods.IsEmpty) continue;
+            candidates.Add(pods);
+            lines.Add(line);
+        }
+
+        if (lines.Count == 0) return null;
+        var placed = Place(lines, candidates, placementsMax);
+        offers.Finish();
+        return placed;
     }
 
     private List<ScheduledPod>? Place(int placementsMax, OfferRound? offers)
@@ -59,7 +100,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     /// <param name="candidates">The pods of each line.</param>
     public List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
     {
-        Round.Place(state.Nodes, state.Queues.Tree, lines, placementsMax, packing);
+        Round.Place(state.Nodes, state.Queues.Tree, lines, placementsMax, state.Nodes.SharesRevocable ? null : packing);
         var placed = new List<ScheduledPod>();
         for (var line = 0; line < lines.Count; line++)
         {
@@ -67,6 +108,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
             {
                 if (index >= candidates[line].Count) break;
                 var pod = candidates[line][index];
+                if (state.Nodes.SharesRevocable) pod.Queue.ChangeClass(pod, lines[line].Pods[index]);
                 pod.Gpus = gpus;
                 state.Assume(pod, row);
                 placed.Add(pod);

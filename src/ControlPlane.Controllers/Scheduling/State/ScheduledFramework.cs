@@ -18,10 +18,16 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
     private static readonly TimeSpan UnusedOfferCost = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan UnusedOfferBurst = TimeSpan.FromSeconds(10);
 
-    private readonly Dictionary<string, Refusal> _refused = [];
+    // After an unused offer, its demand is ignored for this long, so that it does not preempt pods for nothing.
+    private static readonly TimeSpan DemandPause = TimeSpan.FromMinutes(5);
+
+    private readonly Dictionary<(string Node, bool IsRevocable), Refusal> _refused = [];
     private readonly List<HeldOffer> _offers = [];
     private PodClass? _size;
-    private PodClass? _unit;
+    private (PodClass? Regular, PodClass? Revocable) _units;
+    private PodClass? _wholeNodeDemand;
+    private ImmutableArray<ResourceAmount> _lastTask = [];
+    private TimeSpan? _demandPausedUntil;
     private TimeSpan _paidUntil;
     private TimeSpan _backoffUntil;
     private int _missedCount;
@@ -47,7 +53,10 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
     /// <summary>Whether its last offer ended without a task.</summary>
     public bool IsDeclining { get; private set; }
 
-    public int RefusedCount => _refused.Count;
+    public int RefusedCount => _refused.Keys.DistinctBy(key => key.Node).Count();
+
+    /// <summary>The number of its tasks in <see cref="TaskNominations"/>.</summary>
+    public int NominatedCount { get; set; }
 
     /// <summary>The number of further tasks, or whole nodes, to offer capacity for.</summary>
     public int WantedCount
@@ -56,8 +65,7 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
         {
             if (View is null || Backoff is not null) return 0;
             var most = _missedCount > 0 ? 1 : IsWholeNode ? OfferedNodesMax : OfferedTasksMax;
-            var offered = IsWholeNode ? _offers.Count : _offers.Sum(offer => offer.Count);
-            return Math.Max(0, Math.Min(most, View.Spec.Tasks - TaskCount) - offered);
+            return Math.Max(0, Math.Min(most, View.Spec.Tasks - TaskCount) - HeldCount);
         }
     }
 
@@ -65,16 +73,36 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
     public PodClass Size => _size!;
 
     /// <summary>That class without the nodes that must not be offered now.</summary>
-    public PodClass Unit
-    {
-        get
-        {
-            if (_unit is not null) return _unit;
-            HashSet<string> excluded = [.. _refused.Keys, .. IsWholeNode ? _offers.Select(one => one.NodeName) : []];
-            return _unit = excluded.Count == 0 ? Size
-                : new(Size.Requests, Size.Constraints with { ExcludedNodes = excluded }, Size.IsSpreading);
-        }
-    }
+    public PodClass Unit => _units.Regular ??= UnitOf(isRevocable: false);
+
+    /// <summary>The counterpart of <see cref="Unit"/> for revocable offers.</summary>
+    public PodClass RevocableUnit => _units.Revocable ??= UnitOf(isRevocable: true).AsRevocable(nodes);
+
+    /// <summary>The number of tasks of <see cref="DemandUnit"/> that count as pending in its queue.</summary>
+    public int DemandCount => View is null || Backoff is not null || _demandPausedUntil is not null ? 0
+        : Math.Max(0, Math.Min(IsUnbounded || IsDeclining ? 1 : int.MaxValue, View.Spec.Tasks - TaskCount) - HeldCount);
+
+    /// <summary>The class of a pending task. With whole nodes, it is as large as the latest task.</summary>
+    public PodClass DemandUnit => !IsWholeNode ? Unit : _wholeNodeDemand ??= new(
+        [
+            .. Size.Requests.Concat(_lastTask.Select(one => one with { Resource = nodes.RegularOf(one.Resource) })
+                    .Where(one => one.Resource is NodeTable.CpuResource or NodeTable.MemoryResource))
+                .GroupBy(one => one.Resource, (_, alike) => alike.MaxBy(one => one.Amount)),
+        ],
+        Size.Constraints, Size.IsSpreading);
+
+    /// <summary>Whether to preempt for one more task. A whole node may fit many, so those go one at a time.</summary>
+    public bool MayPreempt => DemandCount > 0 && WantedCount > 0 && !(IsWholeNode && HeldCount > 0);
+
+    // A Mesos framework asks for everything, whether it has work or not.
+    private bool IsUnbounded => View?.Spec.Tasks == int.MaxValue;
+
+    private int HeldCount => NominatedCount + (IsWholeNode ? _offers.Count : _offers.Sum(offer => offer.Count));
+
+    /// <summary>Returns whether a nomination can still become an offer.</summary>
+    public bool StillWants(PodClass size, string nodeName) => View?.Spec.Tasks - TaskCount >= NominatedCount
+        && Size.Requests.All(request => request.Amount <= NodeTable.AmountOf(size.Requests, request.Resource))
+        && !(IsWholeNode && _offers.Exists(offer => offer.NodeName == nodeName));
 
     public void Update(Framework? view, PodClass? size, long revision)
     {
@@ -84,13 +112,14 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
             _revivedAt = revision;
         }
 
-        (View, _size, _unit) = (view, size, null);
+        (View, _size, _units, _wholeNodeDemand, _demandPausedUntil) = (view, size, default, null, null);
     }
 
     /// <param name="sign">1 to add a task, or -1 to remove it.</param>
     public void CountTask(ImmutableArray<ResourceAmount> requests, int sign)
     {
         TaskCount += sign;
+        if (sign > 0 && requests != _lastTask) (_lastTask, _wholeNodeDemand) = (requests, null);
         Count(requests, sign);
     }
 
@@ -98,7 +127,7 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
     {
         _offers.Add(offer);
         Count(offer.Requests, 1);
-        _unit = null;
+        _units = default;
     }
 
     /// <summary>Applies the outcome of an offer whose resources have been released on its node.</summary>
@@ -106,13 +135,16 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
     {
         _offers.Remove(offer);
         Count(offer.Requests, -1);
-        _unit = null;
+        _units = default;
         if (offer.Response is { } response)
         {
             _missedCount = 0;
-            if (response.RefuseSeconds is > 0 and var seconds && offer.RespondedAt > _revivedAt)
+            // It holds one offer per node, so the regular one must pause for the revocable one to get a turn.
+            var least = IsWholeNode && View?.Spec.Revocable == true && response.Tasks is null or 0 ? 1 : 0;
+            if (Math.Max(least, response.RefuseSeconds ?? 0) is > 0 and var seconds && offer.RespondedAt > _revivedAt)
             {
-                _refused[offer.NodeName] = new(now + Saturating.Seconds((long)seconds), FreeOn(offer.NodeName));
+                var key = (offer.NodeName, offer.IsRevocable);
+                _refused[key] = new(now + Saturating.Seconds((long)seconds), FreeOn(key));
             }
         }
         else if (offer.End == OfferEnd.Rescinded) return;
@@ -124,7 +156,18 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
         }
 
         IsDeclining = offer.Response?.Tasks is null or 0;
-        if (!IsDeclining) return;
+        if (!IsDeclining)
+        {
+            _demandPausedUntil = null;
+            return;
+        }
+
+        if (View is not null && (offer.Response is null || offer.RespondedAt > _revivedAt)
+            && DemandUnit.Requests.All(request => request.Amount <= offer.AmountOf(request.Resource)))
+        {
+            _demandPausedUntil = IsUnbounded ? TimeSpan.MaxValue : now + DemandPause;
+        }
+
         _paidUntil = (_paidUntil > now ? _paidUntil : now) + UnusedOfferCost;
         if (_paidUntil - UnusedOfferBurst <= now || Backoff is not null) return;
         BackOff(_paidUntil - UnusedOfferBurst,
@@ -137,7 +180,8 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
     /// <returns>Whether anything changed.</returns>
     public bool Tick(TimeSpan now)
     {
-        var before = (Backoff, _refused.Count);
+        var before = (Backoff, _refused.Count, _demandPausedUntil);
+        if (_demandPausedUntil <= now) _demandPausedUntil = null;
         if (_backoffUntil <= now) Backoff = null;
         foreach (var (node, (until, refused)) in _refused)
         {
@@ -145,12 +189,25 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
             if (until <= now || free.Cpu > refused.Cpu || free.Memory > refused.Memory) _refused.Remove(node);
         }
 
-        if (_refused.Count != before.Count) _unit = null;
-        return before != (Backoff, _refused.Count);
+        if (_refused.Count != before.Count) _units = default;
+        return before != (Backoff, _refused.Count, _demandPausedUntil);
     }
 
-    private (long Cpu, long Memory) FreeOn(string node) => nodes.RowOf(node) is var row and not BestFit.None
-        ? (nodes.FreeOf(row, nodes.ResourceId("cpu")), nodes.FreeOf(row, nodes.ResourceId("memory"))) : default;
+    private PodClass UnitOf(bool isRevocable)
+    {
+        var excluded = _refused.Keys.Where(key => key.IsRevocable == isRevocable).Select(key => key.Node).ToHashSet();
+        if (IsWholeNode) excluded.UnionWith(_offers.Select(offer => offer.NodeName));
+        return excluded.Count == 0 ? Size
+            : new(Size.Requests, Size.Constraints with { ExcludedNodes = excluded }, Size.IsSpreading);
+    }
+
+    private (long Cpu, long Memory) FreeOn((string Node, bool IsRevocable) key)
+    {
+        var row = nodes.RowOf(key.Node);
+        return row == BestFit.None ? default : (FreeOf(NodeTable.CpuResource), FreeOf(NodeTable.MemoryResource));
+
+        long FreeOf(int resource) => nodes.FreeOf(row, key.IsRevocable ? nodes.RevocableOf(resource) : resource);
+    }
 
     private void Count(ImmutableArray<ResourceAmount> requests, int sign)
     {

@@ -86,6 +86,7 @@ internal sealed class ScheduledPod
             Dictionary<string, string>? annotations = null;
             if (Gpus.Count > 0) (annotations ??= [])[Api.Kinds.Pods.Pod.GpusAnnotation] = Gpus.ToString();
             if (!NewPorts.IsEmpty) (annotations ??= [])[DynamicPorts.NumbersAnnotation] = string.Join(',', NewPorts);
+            if (Class.IsRevocable) (annotations ??= [])[Reclaiming.RevocableAnnotation] = "true";
             return new(Pod.Namespace!, Pod.Name, Pod.Uid, NodeName!, annotations);
         }
     }

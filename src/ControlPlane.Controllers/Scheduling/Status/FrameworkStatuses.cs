@@ -20,6 +20,7 @@ internal static class FrameworkStatuses
             {
                 { Backoff: { } reason } => ("BackOff", reason),
                 { Offers.Count: > 0 } => ("Active", null),
+                { NominatedCount: > 0 } => ("Waiting", "It gets an offer once the preempted pods have terminated."),
                 { WantedCount: 0 } => ("Idle", null),
                 _ => ("Waiting", ReasonOf(framework, queue)),
             };

@@ -35,7 +35,7 @@ internal sealed record PendingReason(string Text, string Advice)
         {
             var name = state.Nodes.ResourceName(resource);
             var limit = limited.Settings.Limit.First(amount => amount.Resource == resource).Amount;
-            var used = state.Queues.Tree.UsageOf(limited, resource);
+            var used = state.Queues.Tree.LimitedUsageOf(limited, resource);
             var requested = pod.Class.Requests.First(amount => amount.Resource == resource).Amount;
             return new(
                 $"queue \"{limited.Name}\" has reached its limit of {name}: {Format(name, limit)}.",

@@ -2,11 +2,13 @@ using System.Globalization;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
 using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 
 /// <summary>A snapshot of each queue's entitlement and of the pods that borrow beyond it.</summary>
+/// <remarks>It covers regular capacity, or revocable capacity while the node table shares that.</remarks>
 internal sealed class QueueShares
 {
     private readonly ClusterState _state;
@@ -17,10 +19,16 @@ internal sealed class QueueShares
     {
         _state = state;
         var tree = state.Queues.Tree;
+        var unmet = UnmetOf(state);
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node) continue;
             var demand = Demands[node] = tree.UsageOf(node);
+            foreach (var (wanted, count) in unmet[queue].Where(one => one.Class.FitsEmptyNode(state.Nodes)))
+            {
+                foreach (var (resource, amount) in wanted.Requests) Count(demand, resource, count * (Int128)amount);
+            }
+
             // Exclude pods that fit on no node, which would otherwise withhold capacity from pods that can use it.
             foreach (var (resource, amount) in queue.Requested(state.Nodes)) Count(demand, resource, amount);
         }
@@ -64,7 +72,8 @@ internal sealed class QueueShares
         {
             if (_state.IsolatesTenants) _caps ??= CoverageCaps.Of(_state.Queues.Tree, Demands, Entitled);
             coverage = new(_state.Queues.Tree, node, Entitled.GetValueOrDefault(node).Share, queue.Assigned
-                .Where(pod => !pod.IsTerminating).Select(pod => (pod, pod.Class, pod.Priority)), _caps?[node]);
+                .Where(pod => !pod.IsTerminating && IsShared(pod))
+                .Select(pod => (pod, pod.Class, pod.Priority)), _caps?[node]);
             _coverages.Add(queue, coverage);
         }
 
@@ -85,10 +94,23 @@ internal sealed class QueueShares
     public void Replace(IEnumerable<ScheduledPod> victims, ScheduledPod preemptor)
     {
         var known = _coverages.GetValueOrDefault(preemptor.Queue);
-        var own = victims.Where(pod => pod.Queue == preemptor.Queue).Select(pod => (pod.Class, pod.Priority));
+        var own = victims.Where(pod => pod.Queue == preemptor.Queue && IsShared(pod))
+            .Select(pod => (pod.Class, pod.Priority));
         if (known?.TryReplace(own, preemptor.Class, preemptor.Priority) == true) return;
         // The set of borrowing pods may have changed.
         _coverages.Remove(preemptor.Queue);
         Memory.Clear();
     }
+
+    /// <summary>Returns whether a pod runs on the kind of capacity that this snapshot covers.</summary>
+    public bool IsShared(ScheduledPod pod) => pod.Class.IsRevocable == _state.Nodes.SharesRevocable;
+
+    // The demand besides the regular requests of pending pods.
+    private static ILookup<PodQueue, (PodClass Class, int Count)> UnmetOf(ClusterState state) =>
+        state.Nodes.SharesRevocable
+            ? state.Revocable.Queues.SelectMany(queue => state.Revocable.CandidatesOf(queue, _ => true))
+                .CountBy(pod => (pod.Queue, pod.Class))
+                .ToLookup(one => one.Key.Queue, one => (one.Key.Class.AsRevocable(state.Nodes), one.Value))
+            : state.Demanding.ToLookup(
+                one => state.Queues.Of(one.Name.Namespace!), one => (one.DemandUnit, one.DemandCount));
 }

@@ -25,8 +25,7 @@ internal static class QueueStatuses
             {
                 if (tree.FindExceededLimit(node, wanted.Requests) is not var (limited, _)) continue;
                 if (!heldBack.TryGetValue(limited, out var sum)) heldBack.Add(limited, sum = []);
-                Add(sum, wanted.Requests.Select(request =>
-                    new KeyValuePair<int, Int128>(request.Resource, count * (Int128)request.Amount)));
+                Add(sum, Times(count, wanted.Requests));
             }
         }
 
@@ -35,8 +34,18 @@ internal static class QueueStatuses
         foreach (var offer in state.Offers.All)
         {
             if (state.Offers.QueueOf(offer) is not { } node) continue;
-            AddUp(used, node, offer.Requests.Select(request =>
-                new KeyValuePair<int, Int128>(request.Resource, -request.Amount)));
+            AddUp(used, node, Times(-1, offer.Requests));
+        }
+
+        foreach (var task in state.Nominations.All)
+        {
+            AddUp(used, task.Queue, Times(-1, task.Size.Requests));
+            AddUp(waiting, task.Queue, Times(1, task.Size.Requests));
+        }
+
+        foreach (var one in state.Demanding)
+        {
+            AddUp(waiting, state.Queues.Of(one.Name.Namespace!).Node, Times(one.DemandCount, one.DemandUnit.Requests));
         }
 
         return tree.All.ToDictionary(node => node.Name, StatusOf);
@@ -68,9 +77,12 @@ internal static class QueueStatuses
         return entitled;
     }
 
+    private static IEnumerable<KeyValuePair<int, Int128>> Times(int count, IEnumerable<ResourceAmount> requests) =>
+        requests.Select(request => KeyValuePair.Create(request.Resource, count * (Int128)request.Amount));
+
     // Adds to the queue and all its ancestors.
     private static void AddUp(
-        Dictionary<QueueNode, Amounts> sums, QueueNode queue, IEnumerable<KeyValuePair<int, Int128>> more)
+        Dictionary<QueueNode, Amounts> sums, QueueNode? queue, IEnumerable<KeyValuePair<int, Int128>> more)
     {
         for (var node = queue; node is not null; node = node.Parent)
         {
@@ -90,8 +102,9 @@ internal static class QueueStatuses
         foreach (var (resource, amount) in amounts)
         {
             if (amount <= 0 || nodes.IsHostPort(resource)) continue;
-            var name = nodes.ResourceName(resource);
-            byName.Add(name, PodDemand.QuantityOf(name, amount).ToString());
+            var name = nodes.ResourceName(nodes.RegularOf(resource));
+            byName.Add(nodes.IsRevocable(resource) ? $"revocable-{name}" : name,
+                PodDemand.QuantityOf(name, amount).ToString());
         }
 
         return new(byName);

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -61,6 +62,43 @@ internal sealed class OfferCluster : IAsyncDisposable
         Api.Create(Pod.Resource, pod);
     }
 
+    public void Advance(TimeSpan span) => _clock.Advance(span);
+
+    public void SetReclaim(bool isEnabled)
+    {
+        var key = ClusterFeature.Key;
+        if (Api.Find(key) is null)
+        {
+            Api.Create(Namespace.Resource, Given.NamespaceDocument(key.Namespace!));
+            Api.Create(key.Resource, Given.Parse($"{{'metadata':{{'name':'{key.Name}','namespace':'kube-system'}}}}"));
+        }
+
+        Api.Patch(key, Given.Parse($"{{'data':{{'reclaim':'{(isEnabled ? "true" : "false")}'}}}}"));
+    }
+
+    /// <summary>Reports revocable CPUs, as the node's agent would.</summary>
+    public void Report(string node, int cpu, int ageSeconds = 0)
+    {
+        var report = new RevocableCapacity(cpu * 1000, 0, _clock.GetUtcNow().AddSeconds(-ageSeconds));
+        Api.Patch(new(Node.Resource, null, node),
+            Given.Parse($"{{'metadata':{{'annotations':{{'{RevocableCapacity.Annotation}':'{report}'}}}}}}"));
+    }
+
+    public void Remove(Pod pod) =>
+        Api.Delete(new(Pod.Resource, pod.Metadata.Namespace, pod.Metadata.Name), new(GracePeriodSeconds: 0));
+
+    /// <summary>Waits until exactly this many pods are terminating.</summary>
+    public Task<List<Pod>> VictimsAsync(int count) => Api.Until(
+        () => Api.All<Pod>().Where(pod => !pod.IsAlive).ToList() is var all && all.Count == count ? all : null,
+        $"{count} terminating pods");
+
+    public async Task<List<Pod>> FinishVictimsAsync(int count)
+    {
+        var victims = await VictimsAsync(count);
+        victims.ForEach(Remove);
+        return victims;
+    }
+
     public Task<Offer> OfferAsync(string framework) => Api.Until(
         () => Api.All<Offer>().FirstOrDefault(offer => offer.IsOpen && offer.Spec.Framework == framework),
         $"an offer to {framework}");
@@ -81,6 +119,8 @@ internal sealed class OfferCluster : IAsyncDisposable
         public bool IsRunning { get; set; }
 
         public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+        public void Advance(TimeSpan span) => Interlocked.Add(ref _ticks, span.Ticks);
 
         public override long GetTimestamp() => Interlocked.Read(ref _ticks);
 
