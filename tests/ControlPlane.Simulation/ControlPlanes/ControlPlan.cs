@@ -25,6 +25,9 @@ internal sealed record ControlPlan
 
     public required bool HasFramework { get; init; }
 
+    /// <summary>Whether nodes report revocable capacity, and preemptible queues use it.</summary>
+    public bool HasBorrowers { get; init; }
+
     /// <summary>Whether Workflows run, and the leader also crashes right after their writes.</summary>
     public bool HasWorkflows { get; init; }
 

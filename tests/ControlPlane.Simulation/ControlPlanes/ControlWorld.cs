@@ -68,7 +68,7 @@ internal sealed class ControlWorld
     {
         _keepsLog = keepsLog;
         _random = new SeededRandom(seed);
-        Plan = ControlPlan.Generate(_random) with { HasWorkflows = seed % 3 == 2 };
+        Plan = ControlPlan.Generate(_random) with { HasWorkflows = seed % 3 == 2, HasBorrowers = seed % 4 == 3 };
         _pipeline = new ApiPipeline(
             _store, KindTable.Served, _time, new SeededIds(_random), _nodeLoss, NullLogger.Instance);
         _api = new InProcessClient(_pipeline);
@@ -143,6 +143,12 @@ internal sealed class ControlWorld
                 _pipeline.EvictAsync(pod, new(Caller.Server, null, null, null, null, DryRun: false, []), default);
             _worked = new Tenant(_api, EvictAsync, _time, _random, Log)
                 .WorkAsync(Plan.FaultDuration, Plan.HasWorkflows);
+            if (Plan.HasBorrowers)
+            {
+                _worked = Task.WhenAll(
+                    _worked, new BorrowerTenant(_api, _machines, _time, _random).WorkAsync(Plan.FaultDuration));
+            }
+
             _faults = InjectFaultsAsync();
             if (!Plan.HasFramework) return;
             var batch = """{"metadata":{"name":"batch","labels":{"controlplane.dev/queue":"batch"}}}"""u8.ToArray();

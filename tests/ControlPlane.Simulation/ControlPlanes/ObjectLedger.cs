@@ -193,6 +193,7 @@ internal sealed class ObjectLedger
             pod, static pod => $"pod {pod.Metadata.Name} of production is stopped for another queue");
         if (pod.Metadata.Labels?.GetValueOrDefault("app") == Tenant.Guarded) CheckBudget(pod, before);
         _pods[key] = pod;
+        BorrowerCheck.Check(pod, before, _pods.Values.Where(other => !_boundByTwo.Contains(other.Metadata.Uid)));
         if (pod.IsBound && !pod.IsFinished) CheckCapacity(pod.Spec.NodeName!);
     }
 
@@ -240,7 +241,7 @@ internal sealed class ObjectLedger
         foreach (var pod in _pods.Values)
         {
             if (pod.Spec.NodeName != node || pod.IsFinished || _boundByTwo.Contains(pod.Metadata.Uid)) continue;
-            used += MilliCpuOf(pod);
+            if (!Reclaiming.IsRevocable(pod)) used += MilliCpuOf(pod);
         }
 
         Guarantee.That(
