@@ -82,6 +82,9 @@ public sealed record UsageRequest(int Id, string? Node)
 
     /// <summary>Whether that should include <see cref="AgentStatus.Peers"/>, which can take two seconds.</summary>
     public bool ProbesPeers { get; init; }
+
+    /// <summary>If set, the report has <see cref="UsageReport.History"/> instead of the current usage.</summary>
+    public UsageHistoryQuery? History { get; init; }
 }
 
 /// <summary>The end of a request's stream.</summary>

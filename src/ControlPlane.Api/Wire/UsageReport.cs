@@ -11,6 +11,10 @@ public sealed record UsageReport(IReadOnlyList<NodeUsage> Nodes, IReadOnlyList<P
     /// <summary>Null unless it was requested, and from older agents.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public AgentStatus? Agent { get; init; }
+
+    /// <summary>Null unless it was requested, and from older agents.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<UsageSeries>? History { get; init; }
 }
 
 /// <summary>The usage of the whole host, including processes outside pods.</summary>

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;
@@ -30,11 +31,17 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
     }
 
     /// <exception cref="ApiException">403 if the request is denied, or 401 if the caller is also anonymous.</exception>
-    public void Authorize(RequestInfo info, Caller caller, AccessGuard? guard)
+    public void Authorize(HttpContext http, RequestInfo info, Caller caller, AccessGuard? guard)
     {
         // A kubelet's own port needs only nodes/metrics. Agents have no port, so the proxy accepts that too.
         if (IsNodeMetrics(info) && authorizer.Allows(caller, info.Access with { Subresource = "metrics" })) return;
-        Require(caller, info.Path == PodReports.Path ? ReportEndpoint.Access : info.Access, guard);
+        var access = info.Path switch
+        {
+            PodReports.Path => ReportEndpoint.Access,
+            UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
+            _ => info.Access,
+        };
+        Require(caller, access, guard);
     }
 
     // A name with a colon selects another port of the node.

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Filters;
@@ -45,7 +46,7 @@ internal sealed partial class ApiMiddleware(
             http.SetCaller(caller);
             if (!ReferenceEquals(caller, authenticated)) http.Items[AuditOrigin.ImpersonatorItem] = authenticated;
             record = BeginAudit(http, info, caller)?.SetDecision(false);
-            authorization.Authorize(info, caller, guard);
+            authorization.Authorize(http, info, caller, guard);
             if (record is not null) AuditRecord.Current = record.SetDecision(true);
             span = RequestTelemetry.StartSpan(http, info, caller);
             if (!IsLimited(info)) await router.RouteAsync(http, info, caller, next);
@@ -73,7 +74,8 @@ internal sealed partial class ApiMiddleware(
 
     // Streams, health checks, metrics and cluster administration bypass the concurrency limit and the request timeout.
     private static bool IsLimited(RequestInfo info) => !info.IsLongRunning
-        && (info.IsResource || info.Path == PodReports.Path || !ServerEndpoint.Serves(info.Path));
+        && (info.IsResource || info.Path is PodReports.Path or UsageHistoryReport.Path
+            || !ServerEndpoint.Serves(info.Path));
 
     private async Task<ApiStatus?> WriteErrorAsync(HttpContext http, Exception exception)
     {

@@ -124,6 +124,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>Reads the logs of pods whose agents are connected.</summary>
     public IPodLogs Logs { get; }
 
+    /// <summary>Reads the usage history of all namespaces and nodes, without authorization.</summary>
+    public IUsageHistory UsageHistory { get; private init; } = null!;
+
     /// <summary>Completes when the system namespaces, priority classes and server addresses are in the store.</summary>
     public Task Ready => Task.WhenAny(_ready.Task, WhenFailed).Unwrap();
 
@@ -200,7 +203,10 @@ public sealed class ApiServerHost : IAsyncDisposable
             if (advertised.Length == 0) advertised = addresses[0].Authority;
             return new ApiServerHost(
                 app, pipeline, tasks, bootstrap, logs, sessions, identities, aggregator, addresses, images)
-            { Metrics = metrics };
+            {
+                Metrics = metrics,
+                UsageHistory = new UsageHistoryReader(pipeline, connections),
+            };
         }
         catch
         {
@@ -354,6 +360,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             resources,
             new TokenReviewEndpoint(identities.Authenticator, virtualObjects),
             new ReportEndpoint(pipeline, bodies),
+            new UsageHistoryEndpoint(new UsageHistoryReader(pipeline, agents)),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, bootstrap, metrics,

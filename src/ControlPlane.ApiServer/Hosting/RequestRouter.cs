@@ -1,6 +1,7 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Authentication;
@@ -22,6 +23,7 @@ internal sealed class RequestRouter(
     ResourceEndpoint resources,
     TokenReviewEndpoint tokenReviews,
     ReportEndpoint reports,
+    UsageHistoryEndpoint usageHistory,
     DiscoveryEndpoint discovery,
     ServerEndpoint server)
 {
@@ -47,6 +49,12 @@ internal sealed class RequestRouter(
         {
             origins.RequireAllowedOrigin(http);
             return reports.ServeAsync(http, caller);
+        }
+
+        if (info.Path == UsageHistoryReport.Path)
+        {
+            origins.RequireAllowedOrigin(http);
+            return usageHistory.ServeAsync(http);
         }
 
         if (ServerRoutes.IsRegistry(info.Path))

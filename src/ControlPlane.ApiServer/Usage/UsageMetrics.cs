@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Usage;
 internal sealed class UsageMetrics
 {
     // Agents normally respond in milliseconds. One that hangs loses only its own rows.
-    private static readonly TimeSpan AgentTimeout = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan AgentTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Dictionary<string, AgentUsage> _byNode = new(StringComparer.Ordinal);
 
@@ -74,7 +74,8 @@ internal sealed class UsageMetrics
         };
     }
 
-    private static async Task<UsageReport?> ReadAsync(
+    /// <summary>Returns null if the agent does not respond before the cancellation.</summary>
+    public static async Task<UsageReport?> ReadAsync(
         AgentConnection agent, UsageRequest request, CancellationToken cancellationToken)
     {
         try

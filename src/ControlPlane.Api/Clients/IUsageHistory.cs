@@ -1,0 +1,11 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Wire;
+
+namespace ControlPlane.Api.Clients;
+
+/// <summary>Reads usage history from the node agents that store it.</summary>
+public interface IUsageHistory
+{
+    /// <exception cref="ApiException">The query is forbidden or selects too much, or the server is too old.</exception>
+    Task<UsageHistoryReport> ReadAsync(UsageHistoryQuery query, CancellationToken cancellationToken);
+}
