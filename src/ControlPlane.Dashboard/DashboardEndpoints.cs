@@ -46,7 +46,8 @@ public static class DashboardEndpoints
         stopping.Register(clock.Dispose);
         var history = new ObjectHistory(sources, revisions, time);
         var pages = new PageStream(cluster, revisions,
-            new(sources, history, revisions, new(sources.Client, time, stopping), time), renderer, time);
+            new(sources, history, revisions, new(sources.Client, sources.UsageHistory, time, stopping), time),
+            renderer, time);
         // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);

@@ -52,6 +52,7 @@ internal static class CommandTree
         root.Add(DescribeCommand.Create(terminal));
         root.Add(ExplainPendingCommand.Create(terminal));
         root.Add(PlanCommand.Create(terminal));
+        root.Add(RecommendCommand.Create(terminal));
         root.Add(SimulateCommand.Create(terminal));
         root.Add(DeleteCommand.Create(terminal));
         root.Add(LogsCommand.Create(terminal));

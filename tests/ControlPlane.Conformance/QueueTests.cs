@@ -1,4 +1,6 @@
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
@@ -44,6 +46,62 @@ public sealed partial class QueueTests
                 .Where(row => row.Groups[1].Value != "default")
                 .Select(row => $"{row.Groups[1]} {row.Groups[2]} {row.Groups[3]}")),
             rows => rows == wanted, Timeout);
+    }
+
+    [SlowFact(budgetSeconds: 240)]
+    public async Task A_framework_takes_back_its_share_from_services_each_time_that_it_has_work()
+    {
+        const string Framework = """
+            apiVersion: v1
+            kind: Namespace
+            metadata: {name: render, labels: {controlplane.dev/queue: staging}}
+            ---
+            apiVersion: controlplane.dev/v1
+            kind: Framework
+            metadata: {name: render, namespace: render}
+            spec: {tasks: 20, resources: {cpu: 8}}
+            """;
+        const string TaskPod = """
+            {"metadata": {"generateName": "task-", "annotations": {"controlplane.dev/run-seconds": "forever"}},
+             "spec": {"containers": [{"name": "c", "image": "none", "resources": {"requests": {"cpu": "8"}}}]}}
+            """;
+        using var scratch = new Scratch();
+        await using var dev = BinaryProcess.Start(
+            scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
+            "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
+        await dev.WaitForLineAsync("Ready: ", Timeout);
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
+        await kubectl.OkAsync(
+            "apply", "-f", Path.Combine(AppContext.BaseDirectory, "scenarios", "environments", "development.yaml"));
+        await kubectl.OkAsync("patch", "queue", "staging", "--type=merge", "-p", """{"spec":{"weight":3}}""");
+        for (var round = 0; round < 2; round++)
+        {
+            await Eventually.BecomesAsync(RowsAsync, rows => rows == "8 4, 0 0", Timeout);
+            await kubectl.OkWithInputAsync(Framework, "apply", "-f", "-");
+            // Three quarters of 64 CPUs are six tasks.
+            await Eventually.BecomesAsync(AcceptAsync, rows => rows == "2 10, 6 14", Timeout);
+            await kubectl.OkAsync("delete", "framework", "render", "-n", "render");
+        }
+
+        Assert.Contains(
+            "Preempted by framework render/render", await kubectl.OkAsync("get", "events", "-n", "development"));
+
+        async Task<string> RowsAsync() => string.Join(", ", Row()
+            .Matches(await kubectl.OkAsync("get", "queues", "development", "staging"))
+            .Select(row => $"{row.Groups[2]} {row.Groups[3]}"));
+
+        async Task<string> AcceptAsync()
+        {
+            var offers = JsonNode.Parse(await kubectl.OkAsync("get", "offers", "-n", "render", "-o", "json"));
+            await Task.WhenAll(offers.Items("items").Where(offer => offer.At("status", "phase") is null).Select(offer =>
+            {
+                var pods = Enumerable.Repeat(TaskPod, int.Parse(offer.Text("spec", "resources", "pods")));
+                return kubectl.OkWithInputAsync(
+                    $"{{\"pods\":[{string.Join(',', pods)}]}}", "create", "-f", "-", "--raw",
+                    $"/apis/controlplane.dev/v1/namespaces/render/offers/{offer.Text("metadata", "name")}/response");
+            }));
+            return await RowsAsync();
+        }
     }
 
     // NAME PARENT TIER WEIGHT SHARE ENTITLED RUNNING WAITING AGE

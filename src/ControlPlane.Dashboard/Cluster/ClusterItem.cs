@@ -30,6 +30,8 @@ public sealed record ClusterItem(ResourceObject Object, IResource View)
     public ComputeAmounts Requests { get; } =
         View is Pod pod ? ComputeAmounts.Of(PodTotals.Requests(pod.Spec)) : default;
 
+    public bool IsRevocable { get; } = View is Pod pod && Reclaiming.IsRevocable(pod);
+
     /// <summary>Whether the object is a pod that is neither ready nor terminating.</summary>
     public bool IsUnready { get; } = View is Pod { IsReady: false, Metadata.IsBeingDeleted: false };
 

@@ -46,7 +46,8 @@ internal sealed class ClusterPacking
             : hasSlot && (use.Allocatable - use.Requested).Covers(MedianPod) ? SpareCapacity.Free
             : SpareCapacity.Stranded;
         return new(node, use, spare,
-            [.. cluster.PodItemsOn(node.Metadata.Name).Select(pod => (cluster.QueueOf(pod.Object.Namespace!), pod))]);
+            [.. cluster.PodItemsOn(node.Metadata.Name).Where(pod => !pod.IsRevocable)
+                .Select(pod => (cluster.QueueOf(pod.Object.Namespace!), pod))]);
     }
 }
 

@@ -7,6 +7,9 @@ namespace ControlPlane.Dashboard.Cluster;
 internal sealed record NodeUse(
     bool IsReady, bool IsCordoned, ComputeAmounts Requested, ComputeAmounts Allocatable, int PodCount)
 {
+    /// <summary>The requests of its revocable pods, which <see cref="Requested"/> excludes.</summary>
+    public ComputeAmounts Reclaimed { get; private init; }
+
     /// <summary>The requested fraction of the node's CPU, from 0 to 1.</summary>
     public double CpuPart => ComputeResource.Cpu.PartOf(Requested, Allocatable);
 
@@ -19,9 +22,18 @@ internal sealed record NodeUse(
 
     public static NodeUse Of(Node node, IEnumerable<ClusterItem> pods)
     {
-        var (requested, count) = (default(ComputeAmounts), 0);
-        foreach (var pod in pods) (requested, count) = (requested + pod.Requests, count + 1);
-        return new(node.IsReady, node.Spec.Unschedulable, requested, ComputeAmounts.Of(node.Status.Allocatable), count);
+        var (requested, reclaimed, count) = (default(ComputeAmounts), default(ComputeAmounts), 0);
+        foreach (var pod in pods)
+        {
+            count++;
+            if (pod.IsRevocable) reclaimed += pod.Requests;
+            else requested += pod.Requests;
+        }
+
+        return new(node.IsReady, node.Spec.Unschedulable, requested, ComputeAmounts.Of(node.Status.Allocatable), count)
+        {
+            Reclaimed = reclaimed,
+        };
     }
 
     public static string ZoneOf(Node node) =>

@@ -15,4 +15,4 @@ namespace ControlPlane.Dashboard.Live;
 public sealed record DashboardSources(
     IResourceClient Client, IPodLogs Logs, Func<ResourceRegistry> Kinds, Func<JsonNode, string> ToYaml,
     Func<string, JsonObject> FromYaml, Func<string, IDashboardUser> UserOf,
-    Func<(long Oldest, long Newest)> Revisions, IServerAccess Server);
+    Func<(long Oldest, long Newest)> Revisions, IServerAccess Server, IUsageHistory UsageHistory);

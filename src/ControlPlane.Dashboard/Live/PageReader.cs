@@ -13,7 +13,7 @@ internal sealed class PageReader(
 {
     private const int ShareCount = 30;
 
-    // In a larger cluster, the table of nodes has their usage only while the map is colored by it.
+    // In a larger cluster, the overview and the table of nodes have usage only while the map is colored by it.
     private const int MeasuredNodesMax = 300;
 
     public CatalogReader CatalogFor(IDashboardUser user) => new(sources, user, time);
@@ -22,7 +22,7 @@ internal sealed class PageReader(
     public UsageHistory? PollUsage(PageView view, ClusterSnapshot cluster, IDashboardUser user, string audience)
     {
         var isShown = view.At is null && (view.Item is { } item ? UsageScope.Applies(item.Key, cluster)
-            : view.ColorBy == "used" || (view is { Tab: "Nodes", About: null }
+            : view.ColorBy == "used" || (view is { Tab: "Nodes" or "Overview", About: null }
                 && cluster.Nodes.Length <= MeasuredNodesMax));
         return isShown ? usage.Poll(view.Item, cluster, user, audience) : null;
     }

@@ -35,7 +35,7 @@ public sealed record PageView(
     private static readonly ImmutableArray<PageSection> ObjectSections =
     [
         new("verdict", typeof(ObjectSummary), IsWide: true), new("steps", typeof(WorkflowGraph), IsWide: true),
-        new("usage", typeof(UsageCharts)),
+        new("usage", typeof(UsageCharts)), new("sizing", typeof(RightSizing)),
         new("parts", typeof(ObjectPods)), new("tables", typeof(ObjectTables)), new("index", typeof(KindIndex)),
         new("changes", typeof(ObjectChanges)), new("events", typeof(ObjectEvents)), new("yaml", typeof(ObjectYaml)),
         new("details", typeof(ObjectDetails), IsAside: true), new("related", typeof(RelatedObjects), IsAside: true),

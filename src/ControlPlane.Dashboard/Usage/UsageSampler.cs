@@ -13,8 +13,10 @@ namespace ControlPlane.Dashboard.Usage;
 
 /// <summary>
 /// Samples <c>metrics.k8s.io</c> for the objects whose pages are open. It has no timer, so it is idle without viewers.
+/// The time before a page was opened comes from the agents' history.
 /// </summary>
-internal sealed class UsageSampler(IResourceClient client, TimeProvider time, CancellationToken stopping)
+internal sealed class UsageSampler(
+    IResourceClient client, IUsageHistory recorded, TimeProvider time, CancellationToken stopping)
 {
     // Histories outlive their pages, so that a reload keeps the chart. The least recently polled is dropped.
     private const int SeriesMax = 64;
@@ -24,9 +26,12 @@ internal sealed class UsageSampler(IResourceClient client, TimeProvider time, Ca
     private const int CooldownFactor = 100, ObjectsPerCooldownSecond = 1_000;
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan GapMin = Saturating.Seconds(3L * RecordedUsage.StepSeconds);
+    private static readonly TimeSpan SizingLifetime = TimeSpan.FromMinutes(1);
     private static readonly ResourceDescriptor NodeMetrics = MetricsOf("nodes");
     private static readonly ResourceDescriptor PodMetrics = MetricsOf("pods");
 
+    private readonly RecordedUsage _recorded = new(client, recorded, stopping);
     private readonly Dictionary<(string Audience, string? Uid), Series> _series = [];
 
     /// <summary>
@@ -94,7 +99,19 @@ internal sealed class UsageSampler(IResourceClient client, TimeProvider time, Ca
         var cooldown = Math.Min(
             CooldownFactor * (now - start).TotalSeconds, (double)cluster.Items.Count / ObjectsPerCooldownSecond);
         var interval = Saturating.Seconds(Math.Max(IntervalMin.TotalSeconds, cooldown));
-        return (history.Add(now, latest, 4 * interval), now + interval);
+        var (gapMin, sizing) = (4 * interval > GapMin ? 4 * interval : GapMin, history.Sizing);
+        var hasGap = now - history.SampledAt > gapMin;
+        if (item is not null && hasGap && await _recorded.PointsAsync(item, cluster, now) is [_, ..] points)
+        {
+            history = history with { Points = points };
+        }
+
+        if (item is not null && (sizing is null || now - sizing.ReadAt > SizingLifetime))
+        {
+            sizing = await _recorded.SizingAsync(item, now);
+        }
+
+        return (history.Add(now, latest, gapMin) with { Sizing = sizing, SampledAt = now }, now + interval);
     }
 
     private async Task<Dictionary<ResourceKey, ComputeAmounts>> ReadAsync(ResourceObject? item, ClusterSnapshot cluster)

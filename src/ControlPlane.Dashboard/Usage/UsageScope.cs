@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client.Sizing;
 using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Usage;
@@ -17,18 +18,23 @@ internal static class UsageScope
     /// <summary>Returns whether an object's page has usage charts.</summary>
     public static bool Applies(ResourceKey key, ClusterSnapshot cluster) =>
         key.Resource == Node.Resource || key.Resource == Queue.Resource || key.Resource == Namespace.Resource
+        || Recommender.Kinds.Contains(key.Resource)
         || cluster.PodItemsOf(key).Any(pod => pod.NodeName is not null);
 
     /// <summary>Returns the scheduled, unfinished pods of a node, queue, namespace or workload.</summary>
     public static List<ClusterItem> PodsOf(ResourceKey key, ClusterSnapshot cluster)
     {
         if (key.Resource == Node.Resource) return [.. cluster.PodItemsOn(key.Name)];
-        var namespaces = key.Resource == Namespace.Resource ? [key.Name]
-            : key.Resource == Queue.Resource ? NamespacesOf(key.Name, cluster) : null;
+        var namespaces = NamespacesOf(key, cluster);
         var pods = namespaces is null ? cluster.PodItemsOf(key)
             : cluster.ItemsOf(Pod.Resource).Where(pod => namespaces.Contains(pod.Object.Namespace!));
         return [.. pods.Where(pod => pod.NodeName is not null)];
     }
+
+    /// <summary>Returns the namespaces of a queue, or a namespace itself. Null for other kinds.</summary>
+    public static HashSet<string>? NamespacesOf(ResourceKey key, ClusterSnapshot cluster) =>
+        key.Resource == Namespace.Resource ? [key.Name]
+        : key.Resource == Queue.Resource ? NamespacesOf(key.Name, cluster) : null;
 
     /// <summary>Returns narrow queries that select at least these pods.</summary>
     public static IEnumerable<ListQuery> QueriesFor(List<ClusterItem> pods)
@@ -46,6 +52,7 @@ internal static class UsageScope
     public static IEnumerable<(string Label, double Amount)> ReferencesOf(
         ResourceObject item, List<ClusterItem> pods, ComputeResource resource)
     {
+        if (item.Resource == Node.Resource) pods = pods.FindAll(pod => !pod.IsRevocable);
         List<(string Label, ComputeAmounts Amounts)> all =
             [("requested", ComputeAmounts.Sum(pods.Select(pod => pod.Requests)))];
         if (item.Resource == Node.Resource)

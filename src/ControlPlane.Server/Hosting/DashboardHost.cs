@@ -44,7 +44,7 @@ internal sealed class DashboardHost : IAsyncDisposable
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),
                 ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
-                new ServerAccess(api, store, identity)),
+                new ServerAccess(api, store, identity), api.UsageHistory),
             identity.Dashboard, TimeProvider.System, stopping.Token);
         app.MapSingleSignOn(api.Oidc is { } oidc ? new DashboardSignOn(oidc, identity.Dashboard) : null);
         await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);

@@ -65,7 +65,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
             new(api.Client, api.Logs, () => api.Kinds, document => document.ToJsonString(),
                 text => JsonNode.Parse(text)!.AsObject(),
                 identity => new DashboardUser(api, DashboardLogin.CallerOf(identity)), () => api.Revisions,
-                new FakeServerAccess()),
+                new FakeServerAccess(), api.UsageHistory),
             _login, TimeProvider.System, _stopping.Token);
         await _app.StartAsync();
     }

@@ -13,6 +13,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Cluster;
@@ -90,6 +91,29 @@ public sealed class DashboardTests
 
         Assert.StartsWith("{\"id\":\"work\",", text, StringComparison.Ordinal);
         Assert.DoesNotContain("<script>", text);
+    }
+
+    [Theory]
+    [InlineData("/o/apps/deployments/ns/web")]
+    [InlineData("/o/core/namespaces/ns")]
+    public async Task A_page_opens_with_an_hour_of_history_and_the_recommended_patch(string path)
+    {
+        await using var dashboard = await TestDashboard.StartAsync();
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
+        dashboard.Api.Create(Deployment.Resource, Given.Parse("""
+            {'metadata':{'name':'web'},'spec':{'selector':{'matchLabels':{'a':'b'}},
+             'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'c','image':'i'}]}}}}
+            """));
+        using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at={path}"));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        var text = "";
+        while (!text.Contains("kubectl patch deployment/web -n ns", StringComparison.Ordinal))
+        {
+            text += await live.ReadLineAsync(timeout.Token) ?? throw new IOException("the stream ended");
+        }
+
+        Assert.Contains("230m", text);
+        Assert.Contains("60 min ago", text);
     }
 
     [Theory]
@@ -331,6 +355,23 @@ public sealed class DashboardTests
     }
 
     /// <summary>A stub for tests that read no logs.</summary>
+    /// <summary>The container <c>c</c> of the Deployment <c>web</c> uses 200m and 100Mi.</summary>
+    private sealed class DayOfUsage : IUsageHistory
+    {
+        public Task<UsageHistoryReport> ReadAsync(UsageHistoryQuery query, CancellationToken cancellationToken)
+        {
+            var series = new UsageSeries
+            {
+                Node = "n",
+                Namespace = "ns",
+                Container = "c",
+                Workload = "Deployment/web",
+                Samples = [new(DateTimeOffset.UtcNow.ToUnixTimeSeconds() - 86_400, 86_460, 200, 200, 100 << 20)],
+            };
+            return Task.FromResult(new UsageHistoryReport { Series = [series], MissingNodes = [] });
+        }
+    }
+
     private sealed class NoLogs : IPodLogs
     {
         public IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
@@ -360,7 +401,8 @@ public sealed class DashboardTests
             app.MapDashboard(
                 new(api, new NoLogs(), () => KindTable.Served, document => document.ToJsonString(),
                     text => JsonNode.Parse(text)!.AsObject(), _ => new StubAdministrator(api),
-                    () => (1, api.Revision), new QuietServer()), login, time ?? TimeProvider.System, stopping.Token);
+                    () => (1, api.Revision), new QuietServer(), new DayOfUsage()),
+                login, time ?? TimeProvider.System, stopping.Token);
             await app.StartAsync();
             return new(app, api, login, stopping);
         }

@@ -114,7 +114,7 @@ public sealed class ObjectPagesTests
     }
 
     [Fact]
-    public void Usage_history_keeps_ten_minutes_and_marks_gaps()
+    public void Usage_history_keeps_an_hour_and_marks_gaps()
     {
         var (history, gap) = (UsageHistory.Empty, TimeSpan.FromSeconds(20));
         var latest = new Dictionary<ResourceKey, ComputeAmounts> { [new(Node.Resource, null, "n")] = new(1, 1, 0) };
@@ -123,8 +123,21 @@ public sealed class ObjectPagesTests
             history = history.Add(DateTimeOffset.UnixEpoch.AddSeconds(second), latest, gap);
         }
 
-        Assert.Equal(101, history.Points.Length);
+        Assert.Equal(701, history.Points.Length);
         Assert.Equal(history.Points[^1], Assert.Single(history.Points, point => point.FollowsGap));
+    }
+
+    [Fact]
+    public void Recorded_samples_of_different_lengths_add_up_and_leave_gaps()
+    {
+        var points = RecordedUsage.Sum(
+            [
+                new() { Node = "a", Samples = [new(0, 60, 1, 1, 0), new(100, 20, 2, 2, 0), new(120, 5, 9, 9, 0)] },
+                new() { Node = "b", Samples = [new(20, 10, 10, 10, 0), new(30, 10, 10, 10, 0)] },
+            ],
+            DateTimeOffset.FromUnixTimeSeconds(125));
+        Assert.Equal(
+            [(1, true), (11, false), (1, false), (2, true)], points.Select(one => (one.Used.CpuMilli, one.FollowsGap)));
     }
 
     private ResourceObject AddPod(string name, string node, string resources) => Add(
