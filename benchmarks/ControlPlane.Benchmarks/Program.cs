@@ -4,6 +4,7 @@ using ControlPlane.Benchmarks.Clusters;
 using ControlPlane.Benchmarks.Fleets;
 using ControlPlane.Benchmarks.Members;
 using ControlPlane.Benchmarks.Mixes;
+using ControlPlane.Benchmarks.Reclaim;
 using ControlPlane.Benchmarks.Schedulers;
 using ControlPlane.Benchmarks.Served;
 using ControlPlane.Benchmarks.Smoke;
@@ -33,6 +34,7 @@ return await Arguments.RunAsync(async () => args switch
     ["gang", .. var words] => GangScenario.Run(words),
     ["mixes", .. var words] => MixScenario.Run(words),
     ["containers", .. var words] => await ContainerScenario.RunAsync(words),
+    ["reclaim", .. var words] => await ReclaimCluster.RunAsync(words),
     ["dashboard", .. var words] => await DashboardScenario.RunAsync(words),
     ["ingress", .. var words] => await IngressScenario.RunAsync(words),
     ["live", .. var words] => await LiveScenario.RunAsync(words),

@@ -118,6 +118,9 @@ public sealed record AgentOptions
     /// <summary>The interval at which an unchanged node status is reported again.</summary>
     public TimeSpan NodeStatusInterval { get; init; } = TimeSpan.FromMinutes(5);
 
+    /// <summary>The sampling interval of the usage history, at least a second. A pod lends after 30 samples.</summary>
+    public TimeSpan UsageInterval { get; init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>The maximum size of a container's log. The oldest output is dropped.</summary>
     public long LogSizeMaxBytes { get; init; } = 64L << 20;
 

@@ -6,6 +6,7 @@ using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Reclaim;
 using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Streams;
@@ -34,14 +35,19 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
         var sources = CreateSourceReader(journal);
         var runtime = CreateRuntime(node, network, sources, journal);
+        node = node with { ReclaimObstacle = runtime.ReclaimObstacle };
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
-        var admitter = new PodAdmitter(client, name);
+        var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle);
         var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter);
         var recovered = new RecoveredPods(runner, name, sources.CachedVolume, time, logger);
         var meter = new ProcessMeter(runner, runtime, name, time);
+        var recorder = new UsageRecorder(meter.History, runner, runtime, name, data, time, logger);
+        var reclaim = new ReclaimManager(runner, runtime, meter.History, AllocatableOf(node), options.UsageInterval,
+            options.FreeMinBytes.Memory, time, logger);
+        var reporter = new RevocableReporter(client, name, time, logger);
         var collector = CreateImageCollector();
-        List<IAsyncDisposable> owned = [meter, runner, probes, status, journal, runtime];
+        List<IAsyncDisposable> owned = [reporter, recorder, meter, runner, probes, status, journal, runtime];
         if (client is HttpResourceClient { Connection: var connection })
         {
             owned.Add(_relay = new(data, () => _servers.All.Prepend(connection.CurrentServer), time, logger));
@@ -58,6 +64,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 _registeredAt = latest.Metadata.CreationTimestamp;
                 network.OnNodeChanged(latest);
                 admitter.OnNodeChanged(latest);
+                reporter.OnNodeChanged(latest);
             },
             Start = () =>
             {
@@ -65,6 +72,11 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 recovered.Recover(runtime.PersistedPods());
                 tasks.Run("pod-recovery", stopping => recovered.RunAsync(options.ConfirmationTimeout, stopping));
                 tasks.Every("image-gc", ImageCollector.Interval, collector.Collect);
+                recorder.Load();
+                tasks.Every("usage-history", options.UsageInterval, recorder.Sample);
+                if (runtime.ReclaimObstacle is null) tasks.Run("reclaim", reclaim.RunAsync);
+                tasks.Every("revocable-capacity", RevocableReporter.Interval,
+                    stopping => reporter.ReportAsync(reclaim.Offer, stopping));
                 new EvictionManager(runner, meter, data, options.FreeMinBytes, tasks, logger).Start();
                 new StorageLimitMonitor(runner, runtime, Path.GetFullPath(data), time, tasks).Start();
                 var refresher = new VolumeRefresher(
@@ -73,6 +85,9 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
             },
         };
     }
+
+    private static Dictionary<string, Quantity> AllocatableOf(NodeIdentity node) =>
+        node.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
 
     private NodeIdentity CreateIdentity(string name, string address)
     {
@@ -109,11 +124,10 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
     {
         var server = options.Client is HttpResourceClient http
             ? http.Connection.CurrentServer : _servers.All.FirstOrDefault();
-        var allocatable = node.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
 
         // The margins allow for clock skew between servers, and between them and this host.
         var installedAt = new DateTimeOffset(File.GetLastWriteTimeUtc(AgentId.PathIn(options.DataDirectory)));
-        return new(node.Name, node.Address, server?.Host, server?.Port, allocatable)
+        return new(node.Name, node.Address, server?.Host, server?.Port, AllocatableOf(node))
         {
             OpenApiRelay = _relay is not null && server?.Scheme == Uri.UriSchemeHttps ? _relay.Open : null,
             HasApiEndpoints = _servers.All.Any(

@@ -21,16 +21,7 @@ internal static class CsvFile
     /// </exception>
     public static List<CsvLine> Read(string path, params string[] required)
     {
-        if (!File.Exists(path)) throw new TraceException($"the file \"{path}\" does not exist");
-        var bytes = File.ReadAllBytes(path);
-        if (bytes is [(byte)'P', (byte)'K', 3, 4, ..] or [0x1F, 0x8B, ..])
-        {
-            throw new TraceException($"{path} is a workbook or a compressed file; export or unpack it as CSV");
-        }
-
-        // Excel's plain "CSV" format uses the system code page.
-        if (!TextEncodings.TryDecode(bytes, out var text)) text = Encoding.Latin1.GetString(bytes);
-        text = text.Replace("\r\n", "\n").Replace('\r', '\n').Replace("\uFEFF", "").TrimEnd('\u001A');
+        var text = ReadText(path);
         var (delimiter, headerLine, header) = FindHeader(path, text, required);
         var columns = header.Index().ToLookup(column => ColumnName(column.Item), column => column.Index);
         var lines = new List<CsvLine>();
@@ -50,6 +41,22 @@ internal static class CsvFile
         }
 
         return lines.Count > 0 ? lines : throw new TraceException($"{path}: there are no rows below the header");
+    }
+
+    /// <summary>Reads a text file in any common encoding, and converts its line endings to LF.</summary>
+    /// <exception cref="TraceException">The file is missing or compressed.</exception>
+    public static string ReadText(string path)
+    {
+        if (!File.Exists(path)) throw new TraceException($"the file \"{path}\" does not exist");
+        var bytes = File.ReadAllBytes(path);
+        if (bytes is [(byte)'P', (byte)'K', 3, 4, ..] or [0x1F, 0x8B, ..])
+        {
+            throw new TraceException($"{path} is a workbook or a compressed file; export or unpack it as CSV");
+        }
+
+        // Excel's plain "CSV" format uses the system code page.
+        if (!TextEncodings.TryDecode(bytes, out var text)) text = Encoding.Latin1.GetString(bytes);
+        return text.Replace("\r\n", "\n").Replace('\r', '\n').Replace("\uFEFF", "").TrimEnd('\u001A');
     }
 
     /// <summary>Normalizes a column name for comparison.</summary>

@@ -13,6 +13,9 @@ internal sealed class ControlGroup
 
     private const string Parent = "controlplane";
 
+    // A sibling of Parent, so that borrowers also yield to the host's processes, and never use up the pods' CPU share.
+    private const string RevocableParent = "controlplane-revocable";
+
     // A process in uninterruptible sleep can take longer to die. Its empty cgroup is then left behind.
     private const int KillRoundsMax = 400, KillPauseMilliseconds = 5;
 
@@ -23,14 +26,16 @@ internal sealed class ControlGroup
         .Min(name => long.Parse(File.ReadAllText($"/proc/sys/kernel/{name}"), CultureInfo.InvariantCulture)) / 4);
 
     private readonly string _root;
+    private readonly string _parent;
     private readonly string _name;
     private readonly bool _isV2;
 
     /// <param name="name">Must be unique on the host.</param>
     /// <param name="root"><see cref="HostRoot"/>, or another directory in tests.</param>
-    public ControlGroup(string name, string root = HostRoot)
+    /// <param name="isRevocable">Whether it belongs to a borrower, which runs in the idle CPU class.</param>
+    public ControlGroup(string name, string root = HostRoot, bool isRevocable = false)
     {
-        (_root, _name) = (root, name);
+        (_root, _parent, _name) = (root, isRevocable ? RevocableParent : Parent, name);
         _isV2 = File.Exists(Path.Combine(root, "cgroup.controllers"));
     }
 
@@ -45,6 +50,10 @@ internal sealed class ControlGroup
     ];
 
     public bool Exists => Directories.Any();
+
+    public bool IsRevocable => _parent == RevocableParent;
+
+    public CgroupMemory Memory => new(DirectoryOf("memory"), _isV2);
 
     private IEnumerable<string> Directories => Controllers.Select(DirectoryOf).Distinct().Where(Directory.Exists);
 
@@ -61,12 +70,13 @@ internal sealed class ControlGroup
         if (_isV2 && available.Length > 0)
         {
             Enable(_root, available);
-            Enable(Path.Combine(_root, Parent), available);
+            Enable(Path.Combine(_root, _parent), available);
 
             // As with the kubelet, an OOM kill terminates the whole container, not just one process.
             WriteIfPresent("memory", "memory.oom.group", "1");
         }
 
+        if (IsRevocable) SetIdleClass(available);
         if (available.Contains("pids")) Write("pids", "pids.max", Format(PidsMax.Value));
         if (available.Contains("cpu") || limits.CpuQuotaMicroseconds > 0) SetCpu(limits);
         if (limits.MemoryBytes > 0) SetMemory(limits.MemoryBytes);
@@ -96,7 +106,7 @@ internal sealed class ControlGroup
     /// <param name="groups">The lines of its <c>/proc/PID/cgroup</c>, such as <c>4:memory:/controlplane/x</c>.</param>
     public static IReadOnlyList<string> JoinFilesOf(IEnumerable<string> groups) =>
         [.. groups.Select(line => line.Split(':', 3))
-            .Where(parts => parts.Length == 3 && parts[2].StartsWith($"/{Parent}/", StringComparison.Ordinal))
+            .Where(parts => parts.Length == 3 && parts[2].Split('/') is ["", Parent or RevocableParent, _, ..])
             .Select(parts => Path.Combine(
                 HostRoot, parts[1].Split(',')[0], parts[2][1..], JoinFile(isV2: parts[1].Length == 0)))
             .Where(File.Exists)];
@@ -119,6 +129,43 @@ internal sealed class ControlGroup
         }
     }
 
+    /// <summary>
+    /// Kills all processes and frees their memory on the calling thread. In the idle class, they would get no CPU time
+    /// to do so while the node is busy.
+    /// </summary>
+    public void KillAndReleaseMemory() => ReadPids().ForEach(Native.KillAndReleaseMemory);
+
+    /// <summary>Lowers the <c>oom_score_adj</c> of the processes that have a higher one.</summary>
+    public void LowerOomScore(int score)
+    {
+        foreach (var file in ReadPids().Select(pid => $"/proc/{pid}/oom_score_adj"))
+        {
+            try
+            {
+                if (ReadNumber(file) > score) File.WriteAllText(file, Format(score));
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                // The process has exited.
+            }
+        }
+    }
+
+    /// <summary>Returns the CPU time used, or null if cgroup v1 does not mount cpuacct together with cpu.</summary>
+    public TimeSpan? CpuTime()
+    {
+        var microseconds = _isV2 ? ReadNumber(Path.Combine(DirectoryOf("cpu"), "cpu.stat"), "usage_usec")
+            : ReadNumber(Path.Combine(DirectoryOf("cpu"), "cpuacct.usage")) / 1000;
+        return microseconds is { } known ? TimeSpan.FromMicroseconds(known) : null;
+    }
+
+    /// <summary>Returns the first number of a kernel file, or the one after a key. Null if there is none.</summary>
+    public static long? ReadNumber(string file, string? key = null)
+    {
+        var fields = key is null ? ReadFields(file) : ReadFields(file).SkipWhile(field => field != key).Skip(1);
+        return long.TryParse(fields.FirstOrDefault(), CultureInfo.InvariantCulture, out var number) ? number : null;
+    }
+
     /// <summary>Removes the cgroup if it is empty.</summary>
     public void Remove()
     {
@@ -127,7 +174,11 @@ internal sealed class ControlGroup
     }
 
     /// <summary>Removes the parent of all containers' cgroups, unless another agent still has some in it.</summary>
-    public static void RemoveParent() => new ControlGroup("").Remove();
+    public static void RemoveParent()
+    {
+        new ControlGroup("").Remove();
+        new ControlGroup("", isRevocable: true).Remove();
+    }
 
     // cgroup v1's "tasks" moves the calling thread without the global lock of "cgroup.procs", which takes milliseconds.
     private static string JoinFile(bool isV2) => isV2 ? "cgroup.procs" : "tasks";
@@ -163,6 +214,19 @@ internal sealed class ControlGroup
             .Select(pid => int.Parse(pid, CultureInfo.InvariantCulture)).Where(pid => pid > 0),
     ];
 
+    // Set on the parent, so that all borrowers together have the minimum weight, and share it by their requests.
+    private void SetIdleClass(string[] available)
+    {
+        if (((string[])["cpu", "memory"]).Except(available).FirstOrDefault() is { } missing)
+        {
+            throw new IOException($"the cgroup controller {missing} is not enabled; enable it at boot");
+        }
+
+        var file = Path.Combine(_root, _isV2 ? "" : "cpu", _parent, "cpu.idle");
+        if (!File.Exists(file)) throw new IOException("the kernel lacks cpu.idle; upgrade to Linux 5.15 or later");
+        File.WriteAllText(file, "1");
+    }
+
     private void SetCpu(CgroupLimits limits)
     {
         Write("cpu", _isV2 ? "cpu.weight" : "cpu.shares", Format(_isV2 ? limits.CpuWeight : limits.CpuShares));
@@ -192,7 +256,7 @@ internal sealed class ControlGroup
         WriteIfPresent("memory", "memory.memsw.limit_in_bytes", Format(bytes));
     }
 
-    private string DirectoryOf(string controller) => Path.Combine(_root, _isV2 ? "" : controller, Parent, _name);
+    private string DirectoryOf(string controller) => Path.Combine(_root, _isV2 ? "" : controller, _parent, _name);
 
     private void Write(string controller, string file, string value) =>
         File.WriteAllText(Path.Combine(DirectoryOf(controller), file), value);

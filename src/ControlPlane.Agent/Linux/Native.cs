@@ -159,6 +159,17 @@ internal static partial class Native
     /// </summary>
     public static int PidfdOpen(int pid) => (int)Syscall(SyscallPidfdOpen, pid, 0);
 
+    /// <summary>Kills a process, and frees its memory with <c>process_mrelease</c> if the kernel can.</summary>
+    public static void KillAndReleaseMemory(int pid)
+    {
+        const long processMrelease = 448;
+        var process = PidfdOpen(pid);
+        _ = Kill(pid, SigKill);
+        if (process < 0) return;
+        _ = Syscall(processMrelease, process, 0);
+        _ = Close(process);
+    }
+
     /// <summary>Duplicates another process's descriptor with <c>pidfd_getfd</c>. Returns -1 on failure.</summary>
     public static int CopyDescriptor(int pid, int descriptor)
     {

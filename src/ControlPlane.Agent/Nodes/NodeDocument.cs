@@ -13,6 +13,9 @@ internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Ca
     /// <summary>The taints to set when the node is first registered.</summary>
     public IReadOnlyList<Taint> Taints { get; init; } = [];
 
+    /// <summary>Why the node cannot protect regular pods from borrowers, or null if it can.</summary>
+    public string? ReclaimObstacle { get; init; }
+
     /// <summary>Whether the node is simulated and runs no real containers.</summary>
     public bool IsSimulated => Labels.ContainsKey(Node.SimulatedLabel);
 }
@@ -106,6 +109,10 @@ internal static class NodeDocument
         limited["message"] = limits.Length > 0 ? limits : "no missing host features were detected";
         // Tools expect Ready to be the last condition.
         status["conditions"]!.AsArray().Insert(0, limited);
+        var reclaim = Condition("ReclaimUnavailable", node.ReclaimObstacle is not null, "CannotIsolateBorrowers",
+            "CanIsolateBorrowers", "the node can lend idle requests", now, since);
+        if (node.ReclaimObstacle is { } why) reclaim["message"] = $"the node offers no revocable capacity: {why}";
+        status["conditions"]!.AsArray().Insert(1, reclaim);
         return status;
     }
 

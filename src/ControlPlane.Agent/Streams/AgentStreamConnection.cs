@@ -239,8 +239,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         private async Task<AgentRefusal?> SendUsageAsync(UsageRequest request, CancellationToken cancellationToken)
         {
             var agent = request.IncludesAgent ? await status.ReadAsync(request.ProbesPeers, cancellationToken) : null;
-            var report = JsonSerializer.SerializeToUtf8Bytes(
-                meter.Read(request.Node) with { Agent = agent }, UsageReportJson.Default.UsageReport);
+            var usage = request.History is { } query ? new([], []) { History = meter.ReadHistory(query) }
+                : meter.Read(request.Node) with { Agent = agent };
+            var report = JsonSerializer.SerializeToUtf8Bytes(usage, UsageReportJson.Default.UsageReport);
             for (var start = 0; start < report.Length; start += ChunkSizeBytes)
             {
                 var size = Math.Min(ChunkSizeBytes, report.Length - start);

@@ -31,6 +31,8 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, strin
         if (runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false })) return;
         if (HostInspector.MemoryAvailableKibibytes() < freeMinBytes.Memory / 1024)
         {
+            // Borrowers go first, and are already being evicted at this level.
+            if (runner.Actors.Any(actor => Reclaiming.IsRevocable(actor.Pod) && actor.Running().Any())) return;
             var used = meter.Read(null).Pods.ToDictionary(
                 pod => pod.Uid, pod => pod.Containers.Sum(container => Quantity.Parse(container.Usage.Memory).Value));
             Evict("memory", StopCause.MemoryShort, uid => used.GetValueOrDefault(uid));

@@ -1,4 +1,5 @@
 using System.Globalization;
+using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Quantities;
 
@@ -76,8 +77,8 @@ internal sealed record HostSample(
     private static TimeSpan Uptime() => Saturating.Seconds(double.Parse(
         File.ReadAllText("/proc/uptime").Split(' ')[0], CultureInfo.InvariantCulture));
 
-    private static long MemoryInUse() =>
-        (HostInspector.MemoryKibibytes() - HostInspector.MemoryAvailableKibibytes()) * 1024;
+    private static long MemoryInUse() => CgroupMemory.Root is { LimitBytes: not null, UnreclaimableBytes: { } bytes }
+        ? bytes : (HostInspector.MemoryKibibytes() - HostInspector.MemoryAvailableKibibytes()) * 1024;
 }
 
 /// <param name="Cpu">The CPU time of all processes in the session.</param>

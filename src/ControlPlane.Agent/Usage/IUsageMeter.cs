@@ -7,4 +7,7 @@ internal interface IUsageMeter
 {
     /// <param name="node">A node name, or null for all of the agent's nodes.</param>
     UsageReport Read(string? node);
+
+    /// <summary>Returns the recorded usage. Simulated nodes have none.</summary>
+    IReadOnlyList<UsageSeries> ReadHistory(UsageHistoryQuery query) => [];
 }

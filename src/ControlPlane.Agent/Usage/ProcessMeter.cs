@@ -13,17 +13,23 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     private readonly PodRunner _runner;
     private readonly IHostRuntime _runtime;
     private readonly string _node;
+    private readonly TimeProvider _time;
     private readonly ITimer _timer;
     private volatile Samples _samples;
 
     public ProcessMeter(PodRunner runner, IHostRuntime runtime, string node, TimeProvider time)
     {
-        (_runner, _runtime, _node) = (runner, runtime, node);
+        (_runner, _runtime, _node, _time) = (runner, runtime, node, time);
         var first = HostSample.Read();
         _samples = new(first, first);
         _timer = time.CreateTimer(
             _ => _samples = new(_samples.Newer, HostSample.Read()), null, SampleInterval, SampleInterval);
     }
+
+    public UsageHistoryStore History { get; } = new();
+
+    public IReadOnlyList<UsageSeries> ReadHistory(UsageHistoryQuery query) =>
+        History.Read(query, _time.GetUtcNow().ToUnixTimeSeconds());
 
     public UsageReport Read(string? node)
     {

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Jobs;
 
@@ -21,6 +22,16 @@ internal static class JobPods
 
     /// <summary>Returns whether the pod still has the tracking finalizer, and so has not been counted.</summary>
     public static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(TrackingFinalizer) == true;
+
+    /// <summary>
+    /// Returns whether a node evicted the pod from revocable capacity. That causes no backoff, because a node evicts
+    /// many at once, which would pause the whole Job for minutes.
+    /// </summary>
+    public static bool WasRevoked(Pod pod) => pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod);
+
+    /// <summary>Returns whether a pod lost its revocable capacity through no fault of its own.</summary>
+    public static bool IsDisruptedBorrower(Pod pod) =>
+        Reclaiming.IsRevocable(pod) && pod.Status.Conditions.Find("DisruptionTarget") is { IsTrue: true };
 
     /// <summary>Returns the completion index, or null if it is missing or malformed.</summary>
     public static int? IndexOf(Pod pod) => NumberIn(pod, IndexAnnotation);

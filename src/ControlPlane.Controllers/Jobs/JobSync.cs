@@ -228,14 +228,14 @@ internal sealed class JobSync
 
     private bool IsBackingOff()
     {
-        var left = JobBackoff.Remaining(_pods.Where(pod => pod.IsFinished), _world.Now);
+        var left = JobBackoff.Remaining(_pods.Where(pod => pod.IsFinished && !JobPods.WasRevoked(pod)), _world.Now);
         if (left > TimeSpan.Zero) _plan.RequeueAfter(left);
         return left > TimeSpan.Zero;
     }
 
     private bool IsBackingOff(Pod? predecessor)
     {
-        if (predecessor is null) return false;
+        if (predecessor is null || JobPods.WasRevoked(predecessor)) return false;
         var failures = JobPods.FailureCountOf(predecessor) + JobPods.IgnoredFailureCountOf(predecessor) + 1;
         var left = JobBackoff.Remaining(failures, JobBackoff.FinishedAt(predecessor), _world.Now);
         if (left > TimeSpan.Zero) _plan.RequeueAfter(left);

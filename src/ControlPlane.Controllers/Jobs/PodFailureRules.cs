@@ -13,6 +13,8 @@ internal static class PodFailureRules
     /// <summary>Returns the action for a failed pod and the reason for it.</summary>
     public static (string Action, string Reason) Evaluate(PodFailurePolicy? policy, Pod pod)
     {
+        // Losing revocable capacity is expected, and its exit code 137 must not match a rule for real failures.
+        if (JobPods.IsDisruptedBorrower(pod)) return ("Ignore", "");
         if (policy is null || pod.Status.Phase != "Failed") return ("Count", "");
         for (var index = 0; index < policy.Rules.Length; index++)
         {

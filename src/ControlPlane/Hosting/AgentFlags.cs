@@ -59,6 +59,10 @@ internal static class AgentFlags
             + "(registry.lan:5000=http://registry.lan:5000).",
         RegistryAddresses.Parse);
 
+    public static readonly Setting<TimeSpan> UsageInterval = Table.Duration(
+        "usage-interval", "Time between samples of the usage history. A pod lends idle requests after 30 samples.",
+        byDefault: "10s", min: "1s", max: "10s");
+
     public static readonly IReadOnlyList<Setting> Logs = Table.AddAll(LogSettings.Rows);
 
     public static readonly Setting<int> SimulatedNodes = Table.Number(

@@ -7,7 +7,7 @@ namespace ControlPlane.Agent.Runtimes.Containers;
 /// <summary>Translates a container's requests and limits into kernel settings, by the kubelet's rules. Pure.</summary>
 internal static class ContainerResources
 {
-    private const int GuaranteedScore = -997, BestEffortScore = 1000;
+    private const int GuaranteedScore = -997, BestEffortScore = 1000, OwnerBonus = 500;
 
     /// <summary>
     /// Returns the cgroup limits. A container without its own limit gets the one in the pod's <c>spec.resources</c>.
@@ -26,6 +26,7 @@ internal static class ContainerResources
     /// <param name="node">The node's resources by name.</param>
     public static int OomScoreOf(Pod pod, Container container, IReadOnlyDictionary<string, Quantity> node)
     {
+        if (Reclaiming.IsRevocable(pod)) return BestEffortScore;
         if (pod.Spec.PriorityClassName == "system-node-critical" || pod.Status.QosClass == "Guaranteed")
         {
             return GuaranteedScore;
@@ -36,6 +37,13 @@ internal static class ContainerResources
             ? (double)(Find(container.Resources?.Requests, "memory")?.Value ?? 0) / capacity.Value : 0;
         return Math.Clamp(1000 - (int)(1000 * Math.Min(share, 1)), 1000 + GuaranteedScore, BestEffortScore - 1);
     }
+
+    /// <summary>
+    /// Returns the highest score of a regular container next to borrowers. The kernel adds a process's share of the
+    /// memory, so with <see cref="OomScoreOf"/> one that is above its request could die before a small borrower.
+    /// </summary>
+    public static int OwnerOomScoreOf(Pod pod, Container container, IReadOnlyDictionary<string, Quantity> node) =>
+        Math.Max(OomScoreOf(pod, container, node) - OwnerBonus, 1000 + GuaranteedScore);
 
     private static Quantity? Find(IReadOnlyDictionary<string, string>? amounts, string name) =>
         Quantity.TryParse(amounts?.GetValueOrDefault(name) ?? "", out var amount) && !amount.IsZero ? amount : null;

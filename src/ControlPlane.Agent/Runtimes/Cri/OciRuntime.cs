@@ -65,6 +65,8 @@ internal sealed class OciRuntime : IHostRuntime
 
     public IContainerAccess Access { get; }
 
+    public string ReclaimObstacle => "containerd manages the cgroups; start the agent with --runtime images";
+
     public string Limitations => $"{_pollError ?? _sweepError} {_network.Warning}".Trim();
 
     public async Task<PodInput> StartAsync(

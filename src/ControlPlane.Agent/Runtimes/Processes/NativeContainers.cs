@@ -149,7 +149,9 @@ internal sealed class NativeContainers(
     public IReadOnlyList<string> CreateCgroup(Pod pod, Container container, string stem, bool isRequired)
     {
         var limits = ContainerResources.LimitsOf(pod, container);
-        var files = RunCgroups.Create(stem, limits, out var failure);
+        var isRevocable = Reclaiming.IsRevocable(pod);
+        var files = RunCgroups.Create(stem, limits, isRevocable, out var failure);
+        if (failure is not null && isRevocable) throw new IOException($"cannot run on revocable capacity: {failure}");
         if (failure is null || !limits.HasLimit) return files;
         var message = $"the limits of container {container.Name} cannot be enforced on this node";
         if (isRequired)

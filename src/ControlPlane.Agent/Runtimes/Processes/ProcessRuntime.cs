@@ -77,6 +77,11 @@ internal sealed class ProcessRuntime : IHostRuntime
 
     public string Limitations => $"{_images?.Warning} {_network?.Warning}".Trim();
 
+    public string? ReclaimObstacle { get; } = RunCgroups.FindReclaimObstacle();
+
+    public ControlGroup? CgroupOf(Pod pod, int container, int attempt) =>
+        RunCgroups.Of(StemOf(pod, container, attempt)) is { Exists: true } cgroup ? cgroup : null;
+
     public async Task<PodInput> StartAsync(
         Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
     {
@@ -193,6 +198,7 @@ internal sealed class ProcessRuntime : IHostRuntime
                     ? TerminationMessages.AddTo(ExitOf(index, attempt, stem, null), pod, directory)
                     : LostRuns.InterruptedStart(index, attempt);
                 state = PodStateMachine.Apply(pod, state, input, _time.GetUtcNow());
+                ReportIfRevoked(input, stem, report);
                 NativeContainers.CleanUp(stem);
             }
         }
@@ -246,11 +252,7 @@ internal sealed class ProcessRuntime : IHostRuntime
 
     public Task ResizeAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
     {
-        if (RunCgroups.Of(StemOf(pod, container, attempt)) is { Exists: true } cgroup)
-        {
-            cgroup.Update(ContainerResources.LimitsOf(pod, pod.Spec.ContainerAt(container)));
-        }
-
+        CgroupOf(pod, container, attempt)?.Update(ContainerResources.LimitsOf(pod, pod.Spec.ContainerAt(container)));
         return Task.CompletedTask;
     }
 
@@ -454,6 +456,7 @@ internal sealed class ProcessRuntime : IHostRuntime
         // Report the exit only once the log is complete, so that log followers do not miss the last line.
         async Task ReportExitAsync(PodInput.Exited end)
         {
+            ReportIfRevoked(end, stem, report);
             await CleanUpAsync(() => RunCgroups.Kill(stem));
             await Task.WhenAny(logFlushed, Task.Delay(LogFlushTimeout, _time));
             _logs.Remove(stem);
@@ -463,6 +466,16 @@ internal sealed class ProcessRuntime : IHostRuntime
 
         // A failure must not keep the exit from being reported.
         Task CleanUpAsync(Action step) => _tasks.ForEachAsync("container-cleanup", [step], _ => stem, Task.Run);
+    }
+
+    // The kernel was faster than the agent. Unless the borrower exceeded its own limit, that is an eviction too.
+    private static void ReportIfRevoked(PodInput end, string stem, Action<PodInput> report)
+    {
+        if (end is PodInput.Exited { Reason: "OOMKilled" }
+            && RunCgroups.Of(stem) is { IsRevocable: true, Memory.HasHitLimit: false })
+        {
+            report(PodInput.Stop.Revocation("the node ran out of memory, and the kernel's OOM killer chose this pod"));
+        }
     }
 
     /// <param name="exitCode">

@@ -21,7 +21,7 @@ internal static class DevFlags
             Help = $"Listen address of the dashboard{AnyPort}",
             Default = "127.0.0.1:8080",
         },
-        AgentFlags.SimulatedNodes, AgentFlags.Runtime, AgentFlags.Registries,
+        AgentFlags.SimulatedNodes, AgentFlags.Runtime, AgentFlags.Registries, AgentFlags.UsageInterval,
         ServerFlags.EtcdListen, ServerFlags.EtcdTls, ServerFlags.EtcdServers,
         ServerFlags.ClusterCidr, ServerFlags.ServiceRange, ServerFlags.AllowedOrigins, ServerFlags.MesosListen,
         .. LogSettings.Rows,

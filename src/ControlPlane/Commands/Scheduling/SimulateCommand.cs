@@ -14,19 +14,19 @@ internal static class SimulateCommand
     // Beyond this load, additional pods would only stay pending.
     private const int LoadMax = 200;
 
+    private const int JobsPerNode = 8;
+
     public static Command Create(Terminal terminal)
     {
         var nodes = new Option<string>("--nodes")
         {
             Description = "Node list with columns sn, cpu_milli, memory_mib, gpu, model",
             HelpName = "CSV",
-            Required = true,
         };
         var pods = new Option<string>("--trace")
         {
             Description = "Pod list with columns name, cpu_milli, memory_mib, num_gpu, gpu_milli, gpu_spec, qos",
             HelpName = "CSV",
-            Required = true,
         };
         var seeds = new Option<string>("--seeds")
         {
@@ -64,9 +64,20 @@ internal static class SimulateCommand
             Arity = ArgumentArity.ZeroOrOne,
         };
         compare.AcceptOnlyFromAmong(Both, "static", "shared");
+        var usage = new Option<string?>("--usage")
+        {
+            Description = "Instead of --nodes and --trace, replay usage through the predictor of revocable capacity: "
+                + "one file per job, with a line of CPU and memory in percent of the request every five minutes",
+            HelpName = "DIR",
+        };
+        var jobsPerNode = new Option<int?>("--jobs-per-node")
+        {
+            Description = $"With --usage, the number of jobs that share a node (default: {JobsPerNode})",
+            HelpName = "N",
+        };
         var chart = new Option<string?>("--svg")
         {
-            Description = "With --compare, write a chart of pool usage over time",
+            Description = "With --compare or --usage, write a chart of usage over time",
             HelpName = "FILE",
         };
         var output = new OutputOption();
@@ -76,13 +87,37 @@ internal static class SimulateCommand
             controlplane simulate --nodes nodes.csv --trace pods.csv --load 95
             controlplane simulate --nodes nodes.csv --trace pods.csv --compare --svg pools.svg
             controlplane simulate --nodes nodes.csv --trace pods.csv --seeds 1-3 --policy best-fit -o json
+            controlplane simulate --usage traces/ --svg reclaimed.svg
             """)
         {
-            nodes, pods, seeds, window, load, policy, team, compare, chart, output,
+            nodes, pods, seeds, window, load, policy, team, compare, usage, jobsPerNode, chart, output,
         };
         command.SetAction(parsed =>
         {
             var isJson = parsed.GetValue(output) == "json";
+            if (parsed.GetValue(usage) is { } traces)
+            {
+                Option[] others = [nodes, pods, window, load, policy, team, compare];
+                if (Array.Find(others, one => parsed.GetResult(one) is { Implicit: false }) is { } other)
+                {
+                    throw new UsageException($"{other.Name} cannot be combined with --usage");
+                }
+
+                var count = parsed.GetValue(jobsPerNode) ?? JobsPerNode;
+                if (count < 1) throw new UsageException($"--jobs-per-node: {count} is invalid; must be 1 or more");
+                var replay =
+                    UsageReplay.Run(UsageTrace.ReadAll(traces), count, SeedRange.Parse(parsed.GetValue(seeds)!));
+                Print(terminal, isJson ? replay.ToJson() : null, replay);
+                if (parsed.GetValue(chart) is { } path) File.WriteAllText(path, UsageReplayChart.Draw(replay));
+                return ExitCode.Success;
+            }
+
+            if (parsed.GetValue(jobsPerNode) is not null) throw new UsageException("--jobs-per-node requires --usage");
+            if (parsed.GetValue(nodes) is null || parsed.GetValue(pods) is null)
+            {
+                throw new UsageException("--nodes and --trace are required, unless you specify --usage");
+            }
+
             if (parsed.GetResult(compare) is not null)
             {
                 Compare(terminal, parsed.GetValue(compare) ?? Both, parsed.GetValue(nodes)!, parsed.GetValue(pods)!,
@@ -90,7 +125,7 @@ internal static class SimulateCommand
                 return ExitCode.Success;
             }
 
-            if (parsed.GetValue(chart) is not null) throw new UsageException("--svg requires --compare");
+            if (parsed.GetValue(chart) is not null) throw new UsageException("--svg requires --compare or --usage");
             var name = parsed.GetValue(policy)!;
             var rule = name == "prices" ? PackingPolicy.Prices : PackingPolicy.BestFit;
             var windowMax = parsed.GetValue(window);

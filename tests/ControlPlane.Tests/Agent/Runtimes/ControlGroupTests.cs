@@ -61,6 +61,36 @@ public sealed class ControlGroupTests : IDisposable
         Assert.True(group.WasOomKilled());
     }
 
+    [Theory]
+    [InlineData("", "cgroup.controllers")]
+    [InlineData("cpu/", "cpu/cgroup.procs memory/cgroup.procs")]
+    public void A_borrower_needs_the_idle_class_which_is_set_on_its_parent(string hierarchy, string files)
+    {
+        foreach (var file in files.Split(' ')) Put(file, "cpu memory\n");
+        var group = new ControlGroup("a", _root, isRevocable: true);
+        Assert.Contains("Linux 5.15", Assert.Throws<IOException>(() => group.Create(Limits)).Message);
+        Put($"{hierarchy}controlplane-revocable/cpu.idle", "0");
+        Assert.StartsWith($"{_root}/{hierarchy}controlplane-revocable/a/", group.Create(Limits)[0]);
+        Assert.Equal("1", Get($"{hierarchy}controlplane-revocable/cpu.idle"));
+    }
+
+    [Fact]
+    public void Usage_and_the_cause_of_an_OOM_kill_are_read_from_cgroup_v2()
+    {
+        Put("cgroup.controllers", "cpu memory\n");
+        Put("controlplane/a/cpu.stat", "usage_usec 2000000\nuser_usec 1\n");
+        Put("controlplane/a/memory.max", "max\n");
+        Put("controlplane/a/memory.current", "1000\n");
+        Put("controlplane/a/memory.stat", "anon 700\ninactive_file 200\nactive_file 100\n");
+        Put("controlplane/a/memory.events", "max 9\noom 0\noom_kill 1\n");
+        var group = new ControlGroup("a", _root);
+        Assert.Equal(TimeSpan.FromSeconds(2), group.CpuTime());
+        Assert.True(
+            group.Memory is { LimitBytes: null, WorkingSetBytes: 800, UnreclaimableBytes: 700, HasHitLimit: false });
+        Put("controlplane/a/memory.events", "max 9\noom 1\noom_kill 1\n");
+        Assert.True(group.Memory.HasHitLimit);
+    }
+
     [Fact]
     public void Huge_and_absent_values_stay_in_the_ranges_of_the_kernel()
     {

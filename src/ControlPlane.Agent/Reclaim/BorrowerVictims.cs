@@ -1,0 +1,45 @@
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Reclaim;
+
+/// <summary>A pod that runs on revocable capacity.</summary>
+/// <param name="IsEvicted">Whether it is already being killed, and will release what it holds.</param>
+internal sealed record Borrower(Pod Pod, DateTimeOffset StartedAt, long UsedBytes, bool IsEvicted)
+{
+    public long RequestedMilli => PodTotals.Requests(Pod.Spec).GetValueOrDefault("cpu").MilliValue;
+
+    public bool ExceedsRequest => UsedBytes > PodTotals.Requests(Pod.Spec).GetValueOrDefault("memory").Value;
+}
+
+/// <summary>Selects the borrowers to evict. Among equals, the youngest has the least work to lose. Pure.</summary>
+internal static class BorrowerVictims
+{
+    /// <summary>Returns enough borrowers to free this much memory, those above their request first.</summary>
+    public static List<Borrower> ForMemory(List<Borrower> borrowers, long shortageBytes) =>
+        Select(ByImportance(borrowers).OrderByDescending(one => one.ExceedsRequest), one => one.UsedBytes,
+            shortageBytes);
+
+    /// <summary>
+    /// Returns the borrowers without which the others get half of their CPU requests. Starved borrowers cost the owner
+    /// nothing, but could make progress on another node.
+    /// </summary>
+    public static List<Borrower> ForCpu(List<Borrower> borrowers, long freeMilli) =>
+        Select(ByImportance(borrowers), one => one.RequestedMilli,
+            borrowers.Sum(one => one.RequestedMilli) - (2 * freeMilli));
+
+    private static IEnumerable<Borrower> ByImportance(List<Borrower> borrowers) =>
+        borrowers.OrderBy(one => one.Pod.Spec.Priority ?? 0).ThenByDescending(one => one.StartedAt);
+
+    private static List<Borrower> Select(IEnumerable<Borrower> ordered, Func<Borrower, long> amountOf, long shortage)
+    {
+        var victims = new List<Borrower>();
+        foreach (var borrower in ordered.OrderByDescending(one => one.IsEvicted).Where(one => amountOf(one) > 0))
+        {
+            if (shortage <= 0) break;
+            shortage -= amountOf(borrower);
+            if (!borrower.IsEvicted) victims.Add(borrower);
+        }
+
+        return victims;
+    }
+}

@@ -1,0 +1,145 @@
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Runtimes.Containers;
+using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Reclaim;
+
+/// <summary>
+/// Decides what the node lends, and evicts borrowers when the owners need it back (ADR 134). It makes no API request,
+/// so it also works during an outage.
+/// </summary>
+/// <param name="interval">The sampling interval of the history.</param>
+/// <param name="freeMinBytes">The available memory below which regular pods are evicted.</param>
+internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, UsageHistoryStore history,
+    IReadOnlyDictionary<string, Quantity> allocatable, TimeSpan interval, long freeMinBytes, TimeProvider time,
+    ILogger logger)
+{
+    private static readonly TimeSpan PressureInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
+
+    // Borrowers are evicted this much earlier than regular pods: 5% of the memory, and at most 1 GiB.
+    private readonly long _marginBytes = Math.Min(allocatable["memory"].Value / 20, 1 << 30);
+    private readonly HashSet<string> _evicted = [];
+    private volatile RevocableCapacity? _offer;
+    private long _round;
+    private long _withheldUntilRound;
+    private int _starvedRounds;
+    private bool _hasLent;
+
+    /// <summary>What the node can lend now, or null. Thread-safe.</summary>
+    public RevocableCapacity? Offer => _offer;
+
+    private IEnumerable<PodActor> Live => runner.Actors.Where(actor => actor.State is { IsOver: false });
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var forecastAt = time.GetTimestamp();
+        try
+        {
+            while (true)
+            {
+                var hasBorrowers = Live.Any(actor => Reclaiming.IsRevocable(actor.Pod));
+                if (hasBorrowers) RelievePressure();
+                if (time.GetElapsedTime(forecastAt) >= interval || (hasBorrowers && !_hasLent))
+                {
+                    (forecastAt, _hasLent) = (time.GetTimestamp(), _hasLent || hasBorrowers);
+                    Forecast();
+                }
+
+                await Task.Delay(hasBorrowers ? PressureInterval : IdleInterval, time, cancellationToken);
+            }
+        }
+        finally
+        {
+            _offer = null;
+        }
+    }
+
+    private void RelievePressure()
+    {
+        var availableBytes = HostInspector.MemoryAvailableKibibytes() * 1024;
+        if (SpareBytes(availableBytes) is not (< 0 and var spareBytes)) return;
+        Evict(BorrowerVictims.ForMemory(Borrowers(), -spareBytes),
+            $"the node was low on memory, with {availableBytes >> 20} MiB available");
+    }
+
+    // The clamp keeps a huge threshold from overflowing.
+    private long SpareBytes(long availableBytes) =>
+        availableBytes - _marginBytes - Math.Min(freeMinBytes, long.MaxValue / 4);
+
+    private void Forecast()
+    {
+        _round++;
+        var now = time.GetUtcNow();
+        var owners = Live.Where(actor => !Reclaiming.IsRevocable(actor.Pod))
+            .Select(actor => (Actor: actor, Pod: InPlaceResize.AsAllocated(actor.Pod, actor.State!))).ToList();
+        if (_hasLent) owners.ForEach(owner => Protect(owner.Actor, owner.Pod));
+        var (cpu, memory) = NodeForecast.Of(owners.Select(owner => owner.Pod), history, now.ToUnixTimeSeconds(),
+            (int)(interval.TotalSeconds * NodeForecast.SamplesPerPeriod));
+        var borrowers = Borrowers();
+        var (borrowedBytes, totalBytes) = (borrowers.Sum(one => one.UsedBytes), allocatable["memory"].Value);
+
+        // After a long downtime every pod counts as new for one period. That stops the offer, but evicts nothing.
+        if (_round > 2 * NodeForecast.SamplesPerPeriod)
+        {
+            Evict(BorrowerVictims.ForMemory(borrowers, borrowedBytes + memory.Peak - totalBytes),
+                $"regular pods are expected to need {memory.Peak >> 20} of the node's {totalBytes >> 20} MiB");
+        }
+
+        var starved = BorrowerVictims.ForCpu(borrowers, allocatable["cpu"].MilliValue - cpu.Current);
+        _starvedRounds = starved.Count > 0 ? _starvedRounds + 1 : 0;
+        if (_starvedRounds >= NodeForecast.SamplesPerPeriod)
+        {
+            Evict(starved, $"regular pods keep using {cpu.Current}m of the node's {allocatable["cpu"]} CPUs");
+        }
+
+        // Processes outside pods use memory too. The scheduler adds the unrequested memory to the offer.
+        var usableBytes = SpareBytes(HostInspector.MemoryAvailableKibibytes() * 1024) + borrowedBytes;
+        _offer = _round < _withheldUntilRound || usableBytes <= 0 ? null
+            : new(cpu.Idle, Math.Clamp(usableBytes - (totalBytes - memory.Requested), 0, memory.Idle) >> 20 << 20, now);
+    }
+
+    private void Protect(PodActor actor, Pod pod)
+    {
+        foreach (var (index, attempt) in actor.Running())
+        {
+            runtime.CgroupOf(pod, index, attempt)?.LowerOomScore(
+                ContainerResources.OwnerOomScoreOf(pod, pod.Spec.ContainerAt(index), allocatable));
+        }
+    }
+
+    private List<Borrower> Borrowers()
+    {
+        var actors = Live.Where(actor => Reclaiming.IsRevocable(actor.Pod)).ToList();
+        _evicted.IntersectWith(actors.Select(actor => actor.Uid));
+        return actors.ConvertAll(actor => new Borrower(actor.Pod, actor.State!.AcceptedAt,
+            CgroupsOf(actor).Sum(cgroup => cgroup.Memory.WorkingSetBytes ?? 0),
+            actor.State.IsEvicted || _evicted.Contains(actor.Uid)));
+    }
+
+    private IEnumerable<ControlGroup> CgroupsOf(PodActor actor) =>
+        actor.Running().Select(run => runtime.CgroupOf(actor.Pod, run.Container, run.Attempt)).OfType<ControlGroup>();
+
+    private void Evict(List<Borrower> victims, string cause)
+    {
+        foreach (var actor in victims.Select(victim => runner.Find(victim.Pod.Metadata.Uid)).OfType<PodActor>())
+        {
+            if (!_evicted.Add(actor.Uid)) continue;
+            logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
+            var eviction = PodInput.Stop.Revocation(cause);
+            runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
+
+            // Do not wait for a pod worker, all of which may be busy.
+            foreach (var cgroup in CgroupsOf(actor)) cgroup.KillAndReleaseMemory();
+
+            // Otherwise the replacement would be placed here again.
+            (_offer, _withheldUntilRound) = (null, _round + NodeForecast.SamplesPerPeriod);
+        }
+    }
+}

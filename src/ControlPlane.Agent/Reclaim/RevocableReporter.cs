@@ -1,0 +1,74 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Patches;
+using ControlPlane.Client.Informers;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Reclaim;
+
+/// <summary>
+/// Writes the node's <see cref="RevocableCapacity"/>. Each write is a Raft entry, so small changes wait for the
+/// refresh, and a node that offers nothing writes nothing.
+/// </summary>
+internal sealed class RevocableReporter(IResourceClient client, string nodeName, TimeProvider time, ILogger logger)
+    : IAsyncDisposable
+{
+    // Smaller changes are noise, however little is offered.
+    private const long CpuStepMilli = 50, MemoryStepBytes = 32 << 20;
+
+    /// <summary>How often to call <see cref="ReportAsync"/>.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
+
+    private readonly InformerGroup _informers = new(client, time);
+    private Informer? _switches;
+    private volatile Node? _node;
+    private RevocableCapacity? _reported;
+    private long _reportedAt;
+
+    /// <summary>Updates the cached Node. Nothing is written before the first call, when the node is ours.</summary>
+    public void OnNodeChanged(Node node) => _node = node;
+
+    /// <summary>Returns whether an offer has shrunk by a tenth or doubled, or the report needs its refresh.</summary>
+    public static bool IsDue(RevocableCapacity reported, TimeSpan age, RevocableCapacity offer)
+    {
+        static bool Differs(long before, long now, long step) =>
+            before - now > Math.Max(step, before / 10) || now - before > Math.Max(step, before);
+        return age >= RevocableCapacity.RefreshInterval || Differs(reported.CpuMilli, offer.CpuMilli, CpuStepMilli)
+            || Differs(reported.MemoryBytes, offer.MemoryBytes, MemoryStepBytes);
+    }
+
+    /// <param name="offer">Null to offer nothing.</param>
+    public async Task ReportAsync(RevocableCapacity? offer, CancellationToken cancellationToken)
+    {
+        if (_node is not { } node) return;
+        if (offer is null or { CpuMilli: < CpuStepMilli, MemoryBytes: < MemoryStepBytes } || !IsEnabled()) offer = null;
+        var isDue = node.Metadata.Annotations?.ContainsKey(RevocableCapacity.Annotation) != true ? offer is not null
+            : offer is null || _reported is null || IsDue(_reported, time.GetElapsedTime(_reportedAt), offer);
+        if (!isDue) return;
+        var annotations = new JsonObject { [RevocableCapacity.Annotation] = offer?.ToString() };
+        var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
+        try
+        {
+            _node = (await client.PatchAsync(new(Node.Resource, null, nodeName), null, PatchKind.Merge,
+                JsonBytes.Of(patch), WriteQuery.Default, cancellationToken)).As<Node>();
+            (_reported, _reportedAt) = (offer, time.GetTimestamp());
+        }
+        catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException)
+        {
+            logger.LogWarning("cannot report the revocable capacity: {Reason}; retrying", failure.Message);
+            await Task.Delay(RetryInterval, time, cancellationToken);
+        }
+    }
+
+    public ValueTask DisposeAsync() => _informers.DisposeAsync();
+
+    // The watch starts when there is first something to offer.
+    private bool IsEnabled() => (_switches ??= _informers.Watch(ClusterFeature.Key))
+        .Views<ConfigMap>().Exists(ClusterFeature.Reclaim.IsEnabledIn);
+}

@@ -1,0 +1,168 @@
+using System.Text.Json;
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Reclaim;
+using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Wire;
+using ControlPlane.Controllers.Jobs;
+using ControlPlane.Tests.Agent.Usage;
+using ControlPlane.Tests.Controllers.Scheduling;
+using ControlPlane.Tests.InMemory;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Agent.Reclaim;
+
+/// <summary>What a node lends, reports, admits and evicts. Every pod requests one CPU and 1000 bytes.</summary>
+public sealed class ReclaimRuleTests
+{
+    private const string Revocable = "'controlplane.dev/revocable':'true'";
+
+    private static readonly NodeIdentity Identity =
+        new("n1", "127.0.0.1", NodeCapacity.Parse("cpu=1,pods=3"), new(), new Dictionary<string, string>());
+
+    private readonly UsageHistoryStore _history = new();
+
+    [Fact]
+    public void A_pod_lends_only_with_a_recent_history_and_unless_it_opts_out()
+    {
+        Assert.Equal((0, 0), IdleAt(0, PodOf("a")));
+        Record("a", 0, 290, 200);
+        Assert.Equal((0, 0), IdleAt(290, PodOf("a")));
+        Record("a", 290, 600, 200);
+        Assert.Equal((750, 750), IdleAt(600, PodOf("a"), PodOf("new")));
+        Assert.Equal((0, 0), IdleAt(600, PodOf("a", "'controlplane.dev/lend':'false'")));
+        Assert.Equal((750, 750), IdleAt(660, PodOf("a")));
+        Assert.Equal((0, 0), IdleAt(1500, PodOf("a")));
+    }
+
+    [Fact]
+    public void The_prediction_is_the_peak_of_the_sum_within_ten_hours()
+    {
+        Record("a", 0, 300, 900);
+        Record("a", 300, 36_600, 100);
+        Record("b", 0, 300, 100);
+        Record("b", 300, 600, 800);
+        Record("b", 600, 36_600, 100);
+        Assert.Equal((900, 900), IdleAt(35_990, PodOf("a"), PodOf("b")));
+        Assert.Equal((1700, 1700), IdleAt(36_600, PodOf("a"), PodOf("b")));
+
+        // A younger pod may peak together with any earlier peak.
+        Record("young", 35_400, 36_000, 500);
+        Assert.Equal((500, 500), IdleAt(35_990, PodOf("a"), PodOf("young")));
+    }
+
+    [Fact]
+    public void A_short_burst_counts_fully_for_memory_and_by_its_mean_for_CPU()
+    {
+        Record("a", 290, 300, 900);
+        Record("a", 300, 900, 10);
+        Assert.Equal((920, 50), IdleAt(900, PodOf("a")));
+    }
+
+    [Fact]
+    public async Task A_noisy_offer_is_written_once_a_minute_a_drop_at_once_and_none_without_the_feature()
+    {
+        var (api, time) = (new TestApi(), new FakeTimeProvider());
+        var node = api.Create(Node.Resource, NodeDocument.Create(Identity, "id", default, time.GetUtcNow()));
+        await using var reporter = new RevocableReporter(api, "n1", time, NullLogger.Instance);
+        reporter.OnNodeChanged(node.As<Node>());
+        Assert.Null(await ReportAsync(1000));
+        api.Create(Namespace.Resource, Given.Parse("{'metadata':{'name':'kube-system'}}"));
+        api.Create(ConfigMap.Resource, Given.Parse(
+            "{'metadata':{'namespace':'kube-system','name':'controlplane-features'},'data':{'reclaim':'true'}}"));
+        await UntilReportedAsync(1000);
+        var versions = new HashSet<long>();
+        for (var second = 1; second < 600; second++)
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            await ReportAsync(1000 + (second % 7 * 10));
+            versions.Add(api.Find(node.Key)!.ResourceVersion);
+        }
+
+        Assert.Equal(10, versions.Count);
+        Assert.Equal(800, await ReportAsync(800));
+        Assert.Null(await ReportAsync(0));
+        Assert.Equal(700, await ReportAsync(700));
+        api.Delete(ClusterFeature.Key, new());
+        await UntilReportedAsync(null);
+
+        Task UntilReportedAsync(long? milli) => TestAgent.PollAsync(
+            async () => await ReportAsync(1000) == milli, () => "the switch is seen", TimeSpan.FromSeconds(20));
+
+        async Task<long?> ReportAsync(long milli)
+        {
+            await reporter.ReportAsync(new(milli, 0, time.GetUtcNow()), default);
+            return RevocableCapacity.Of(api.Find(node.Key)!.As<Node>())?.CpuMilli;
+        }
+    }
+
+    [Fact]
+    public void Borrowers_hold_a_pod_slot_but_no_CPU()
+    {
+        var node = NodeDocument.Create(Identity, "id", default, default).Deserialize(Node.TypeInfo)!;
+        var (owner, borrower) = (PodOf("a"), PodOf("b", Revocable));
+        Assert.Null(NodeFit.Check(borrower, node, [owner, borrower]));
+        Assert.Null(NodeFit.Check(owner, node, [borrower, borrower]));
+        Assert.Equal("OutOfcpu", NodeFit.Check(owner, node, [owner])?.Reason);
+        Assert.Equal("OutOfpods", NodeFit.Check(borrower, node, [owner, borrower, borrower])?.Reason);
+    }
+
+    [Fact]
+    public async Task A_node_that_cannot_enforce_says_why_and_rejects_borrowers()
+    {
+        const string why = "cgroups need root";
+        var node = NodeDocument.Create(Identity with { ReclaimObstacle = why }, "id", new(false, false, ""), default);
+        Assert.Contains($"the node offers no revocable capacity: {why}", node.ToJsonString());
+        var rejection = await new PodAdmitter(new TestApi(), "n1", why).AdmitAsync(new(PodOf("b", Revocable)), default);
+        Assert.EndsWith(why, rejection?.Message);
+    }
+
+    [Fact]
+    public void Only_enough_borrowers_are_evicted_first_those_above_their_request_and_then_the_youngest()
+    {
+        static Borrower Of(string name, int start, long bytes, bool isEvicted = false) =>
+            new(PodOf(name, Revocable), DateTimeOffset.FromUnixTimeSeconds(start), bytes, isEvicted);
+        static string Names(List<Borrower> victims) => string.Join(' ', victims.Select(one => one.Pod.Metadata.Name));
+        List<Borrower> all = [Of("greedy", 0, 1100), Of("old", 1, 900), Of("young", 2, 900), Of("dying", 0, 100, true)];
+        Assert.Equal("", Names(BorrowerVictims.ForMemory(all, 100)));
+        Assert.Equal("greedy", Names(BorrowerVictims.ForMemory(all, 1200)));
+        Assert.Equal("greedy young", Names(BorrowerVictims.ForMemory(all, 1201)));
+        Assert.Equal("", Names(BorrowerVictims.ForCpu(all, freeMilli: 1500)));
+        Assert.Equal("young old", Names(BorrowerVictims.ForCpu(all, freeMilli: 500)));
+    }
+
+    [Theory]
+    [InlineData(Revocable, "True", "Ignore")]
+    [InlineData(Revocable, "False", "Count")]
+    [InlineData("", "True", "Count")]
+    public void A_Job_ignores_only_the_disruption_of_a_borrower(string annotation, string disrupted, string action)
+    {
+        var pod = PodOf("a", annotation,
+            $"'phase':'Failed','conditions':[{{'type':'DisruptionTarget','status':'{disrupted}'}}]");
+        Assert.Equal(action, PodFailureRules.Evaluate(null, pod).Action);
+    }
+
+    private static Pod PodOf(string name, string annotation = "", string status = "") => Given.Parse($$"""
+        {'metadata':{'name':'{{name}}','uid':'{{name}}','annotations':{ {{annotation}} } },'status':{ {{status}} },
+        'spec':{'nodeName':'n1','containers':[{'name':'c','resources':{'requests':{'cpu':'1','memory':'1000'} } }]} }
+        """).Deserialize(Pod.TypeInfo)!;
+
+    private void Record(string pod, int from, int to, int used)
+    {
+        for (var time = from; time < to; time += 10)
+        {
+            _history.Add(UsageHistoryTests.Series("a", pod, new UsageSample(time, 10, used, used, used)));
+        }
+    }
+
+    private (long Cpu, long Memory) IdleAt(long now, params Pod[] pods)
+    {
+        var (cpu, memory) = NodeForecast.Of(pods, _history, now, periodSeconds: 300);
+        return (cpu.Idle, memory.Idle);
+    }
+}
