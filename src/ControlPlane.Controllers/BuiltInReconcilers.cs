@@ -60,6 +60,7 @@ internal static class BuiltInReconcilers
             Of<Pod, StartOrderReconciler>(),
             Of<StatefulSet, StatefulSetReconciler>(),
             Of<Job, StepRelease>(),
+            Of<Pod, OutputRelease>(),
             Of<Workflow, WorkflowReconciler>(),
             Of<WorkflowRun, WorkflowRunReconciler>(),
         ];

@@ -37,6 +37,9 @@ public sealed partial class ManualTests
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
+    public Task The_pipeline_prints_what_the_page_shows() => RunAsync("docs/guides/pipelines.md", Kubectl.Newest);
+
+    [SlowFact(budgetSeconds: 180)]
     public async Task Deploying_prints_what_the_page_shows()
     {
         using var hub = new FakeRegistry();

@@ -12,22 +12,23 @@ namespace ControlPlane.Controllers.Workflows;
 /// <summary>Names and builds the Job of a step.</summary>
 internal static class StepJobs
 {
-    /// <summary>Keeps a Job until its run has recorded the result.</summary>
+    /// <summary>Keeps a Job, and a pod with outputs, until its run has recorded the result.</summary>
     public const string Finalizer = "controlplane.dev/step-tracking";
 
     // The host names of an indexed Job's pods add the index, and must fit in 63 characters.
     private const int NameLengthMax = 56;
     private const int HashLength = 10;
 
-    /// <summary>Returns RUN-STEP-ATTEMPT. A hash replaces the end of a name that is too long.</summary>
-    public static string NameOf(WorkflowRun run, WorkflowStep step)
+    /// <summary>Returns RUN-STEP-ATTEMPT[-iINDEX]. A hash replaces the end of a name that is too long.</summary>
+    public static string NameOf(WorkflowRun run, WorkflowStep step, int? index = null)
     {
-        var name = $"{run.Metadata.Name}-{step.Name}-{run.Spec.Attempt}";
+        var name = $"{run.Metadata.Name}-{step.Name}-{run.Spec.Attempt}{(index is null ? "" : $"-i{index}")}";
         return name.Length <= NameLengthMax ? name : name[..(NameLengthMax - HashLength)]
             + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)))[..HashLength];
     }
 
-    public static JsonObject Build(WorkflowRun run, WorkflowStep step, string name)
+    public static JsonObject Build(
+        WorkflowRun run, WorkflowStep step, string name, IEnumerable<(string Name, string Value)> inputs)
     {
         var job = JobTemplate.Empty.ToJobDocument(run.Metadata.Namespace!, name, OwnerReference.To(run));
         job.Metadata().SetTexts("finalizers", [Finalizer]);
@@ -41,7 +42,22 @@ internal static class StepJobs
             ("WORKFLOW_ATTEMPT", $"{run.Spec.Attempt}"),
             ("WORKFLOW_STEP", step.Name),
             ("WORKFLOW_RUN", run.Metadata.Name),
+            // The agent expands $(NAME) in a value, and turns $$ into $.
+            .. inputs.Select(input => (input.Name, input.Value.Replace("$", "$$"))),
         ];
+        if (step.Outputs.Length > 0)
+        {
+            pod.Metadata().SetTexts("finalizers", [.. pod.Texts("metadata", "finalizers"), Finalizer]);
+            var main = pod.Items("spec", "containers").First();
+            // Host processes lack the default path.
+            if (main.Text("terminationMessagePath") is "" or "/dev/termination-log")
+            {
+                main["terminationMessagePath"] = "/run/workflow-outputs";
+            }
+
+            variables = [.. variables, ("WORKFLOW_OUTPUTS", main.Text("terminationMessagePath"))];
+        }
+
         foreach (var container in pod.Items("spec", "initContainers").Concat(pod.Items("spec", "containers")))
         {
             var own = container.Items("env").Select(variable => variable.Text("name")).ToList();

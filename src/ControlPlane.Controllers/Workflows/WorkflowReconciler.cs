@@ -17,6 +17,7 @@ public sealed class WorkflowReconciler : IReconciler<Workflow>
         var plan = new Plan();
         if (resource.Metadata.IsBeingDeleted) return plan;
         var runs = world.OwnedBy<WorkflowRun>(resource).Where(run => !run.Metadata.IsBeingDeleted)
+            .Where(run => run.Metadata.Labels?.ContainsKey(Workflow.BackfillLabel) != true)
             .OrderByDescending(run => run.Status.CompletionTime)
             .ThenByDescending(run => run.Metadata.Name, StringComparer.Ordinal).ToList();
         var active = runs.FindAll(run => !run.IsFinished);
@@ -62,7 +63,7 @@ public sealed class WorkflowReconciler : IReconciler<Workflow>
         var since = last ?? workflow.Metadata.CreationTimestamp.AddSeconds(-1);
         var slots = DueSlots.Find(since, workflow.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
-        var name = $"{workflow.Metadata.Name}-{slot.ToUnixTimeSeconds()}";
+        var name = workflow.RunNameFor(slot);
         var existing = world.Get<WorkflowRun>(workflow.Metadata.Namespace, name);
         if (existing?.Metadata.ControllerRef?.Uid == workflow.Metadata.Uid) return slot;
         if (slots.IsTooLate)

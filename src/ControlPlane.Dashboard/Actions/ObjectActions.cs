@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
@@ -37,6 +38,7 @@ internal static class ObjectActions
             [CronJob.Resource] = it => [RunNow(it), Suspend(it)],
             [Job.Resource] = it => [it.Item.As<Job>().IsFinished ? RunAgain(it) : Suspend(it)],
             [Node.Resource] = it => [Cordon(it), Drain(it)],
+            [WorkflowRun.Resource] = it => [StopOrRetry(it)],
         }.ToFrozenDictionary();
 
     /// <summary>The kinds that have actions other than delete.</summary>
@@ -156,6 +158,19 @@ internal static class ObjectActions
             + $"| {target.Kubectl} replace --force -f -", target.NewJob(labels, null, spec, null))
         {
             IsRemedy = true,
+        };
+    }
+
+    private static ObjectAction? StopOrRetry(Target target)
+    {
+        var arguments = $"-n {target.Item.Namespace} {target.Item.Name}";
+        return target.Item.As<WorkflowRun>() switch
+        {
+            { IsFinished: false, IsStopped: false } run => new("stop", "Stop",
+                $"controlplane workflow stop {arguments}", target.Spec("stoppedAttempt", run.Spec.Attempt)),
+            { IsFinished: true, Status.Phase: "Failed" } run => new("retry", "Retry",
+                $"controlplane workflow retry {arguments}", target.Spec("attempt", run.Spec.Attempt + 1)),
+            _ => null,
         };
     }
 

@@ -52,7 +52,12 @@ internal sealed class Tenant(
             Fill(
                 """{"metadata":{"name":"$name","labels":{"$label":"production"}}}""",
                 ("$name", Important), ("$label", Queue.NamespaceLabel)));
-        if (hasWorkflows) await MakeWorkflowAsync();
+        if (hasWorkflows)
+        {
+            await MakeWorkflowAsync();
+            await CreateAsync(WorkflowRun.Resource, FanOutLedger.Document(() => JobSpec(isFailing: false)));
+        }
+
         while (time.Elapsed < end)
         {
             try

@@ -10,6 +10,7 @@ internal sealed class WorkflowLedger
     private readonly Dictionary<string, WorkflowRun> _runs = [];
     private readonly Dictionary<(string RunUid, string Step), Job> _jobs = [];
     private readonly HashSet<(string? WorkflowUid, DateTimeOffset Slot)> _slots = [];
+    private readonly FanOutLedger _fanOut = new();
 
     /// <summary>Counts the points between two steps: a run was written, or a Job was created or finished.</summary>
     public int ProgressCount { get; private set; }
@@ -17,6 +18,12 @@ internal sealed class WorkflowLedger
     public void Check(WorkflowRun run, bool isNew)
     {
         ProgressCount++;
+        if (run.Metadata.Name == FanOutLedger.RunName)
+        {
+            _fanOut.Check(run);
+            return;
+        }
+
         _runs[run.Metadata.Uid] = run;
         if (isNew && run.Spec.ScheduledTime is { } slot)
         {
@@ -36,6 +43,13 @@ internal sealed class WorkflowLedger
     public void Check(Job job, bool isNew)
     {
         if (job.Metadata.ControllerRef is not { Kind: "WorkflowRun" } owner) return;
+        if (owner.Name == FanOutLedger.RunName)
+        {
+            if (isNew || job.IsFinished) ProgressCount++;
+            _fanOut.Check(job, isNew);
+            return;
+        }
+
         var run = _runs[owner.Uid];
         var step = StepOf(run, job.Metadata.Labels![WorkflowRun.StepLabel]);
         var before = JobOf(run, step.Name);

@@ -45,6 +45,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         ["DaemonSet"] = Selected,
         ["Job"] = Job,
         ["CronJob"] = $"schedule: '@daily', jobTemplate: {{spec: {{{Job}}}}}",
+        ["WorkflowRun"] = $"steps: [{{name: a, job: {{{Job}}}}}]",
     };
 
     private readonly DashboardLogin _login =

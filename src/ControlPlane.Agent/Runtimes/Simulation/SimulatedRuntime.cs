@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 
@@ -17,6 +18,9 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     public const string RunSecondsAnnotation = "controlplane.dev/run-seconds";
 
     public const string ExitCodeAnnotation = "controlplane.dev/exit-code";
+
+    /// <summary>The termination message, in which <c>$(NAME)</c> expands the container's literal variables.</summary>
+    public const string MessageAnnotation = "controlplane.dev/termination-message";
 
     private readonly LockedMap<(string Uid, int Container), Run> _runs = new();
     private readonly DeadlineQueue _deadlines;
@@ -132,15 +136,24 @@ internal sealed class SimulatedRuntime : IContainerRuntime
         var exitCode = isMain && int.TryParse(pod.Metadata.Annotations?.GetValueOrDefault(ExitCodeAnnotation),
             CultureInfo.InvariantCulture, out var code) ? code & 0xff : 0;
         var uid = pod.Metadata.Uid;
-        _deadlines.Add(Saturating.Add(startedAt, duration), () => Exit(uid, container, run, exitCode));
+        var message = MessageOf(pod, container);
+        _deadlines.Add(Saturating.Add(startedAt, duration), () => Exit(uid, container, run, exitCode, message));
     }
 
-    private void Exit(string uid, int container, Run run, int exitCode)
+    private static string? MessageOf(Pod pod, int container)
+    {
+        if (pod.Metadata.Annotations?.GetValueOrDefault(MessageAnnotation) is not { } message) return null;
+        var variables = new Dictionary<string, string>();
+        foreach (var variable in pod.Spec.ContainerAt(container).Env) variables[variable.Name] = variable.Value ?? "";
+        return VariableExpansion.Expand(message, variables);
+    }
+
+    private void Exit(string uid, int container, Run run, int exitCode, string? message = null)
     {
         // Only the call that removes the run reports its exit, so a timer that fires after a signal does nothing.
         if (_runs.TryRemove((uid, container), run))
         {
-            run.Report(new PodInput.Exited(container, run.Attempt, exitCode, _time.GetUtcNow()));
+            run.Report(new PodInput.Exited(container, run.Attempt, exitCode, _time.GetUtcNow(), Message: message));
         }
     }
 

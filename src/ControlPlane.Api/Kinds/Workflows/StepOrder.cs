@@ -20,6 +20,20 @@ public static class StepOrder
         return layers;
     }
 
+    /// <summary>Returns the names of the steps that a step runs after, directly or indirectly.</summary>
+    /// <param name="steps">Their names must be unique, and include every name in <c>after</c>.</param>
+    public static IReadOnlySet<string> Ancestors(IReadOnlyList<WorkflowStep> steps, string name)
+    {
+        var parents = steps.ToDictionary(step => step.Name, step => step.After);
+        var (found, pending) = (new HashSet<string>(), new Stack<string>([name]));
+        while (pending.TryPop(out var next))
+        {
+            foreach (var parent in parents[next].Where(found.Add)) pending.Push(parent);
+        }
+
+        return found;
+    }
+
     /// <summary>Returns a cycle, with its first name repeated at the end, or null.</summary>
     /// <param name="steps">Their names must be unique, and include every name in <c>after</c>.</param>
     internal static List<string>? FindCycle(IReadOnlyList<WorkflowStep> steps)

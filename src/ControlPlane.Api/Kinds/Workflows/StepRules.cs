@@ -42,6 +42,8 @@ internal abstract class StepRules(int nameLengthMax) : KindRules(hasStatus: true
             spec.Items("steps").First(step => step.Text("name") == cycle[0]).Invalid("after", cycle[1],
                 $"the steps form a cycle ({string.Join(" after ", cycle)}); remove one of these dependencies");
         }
+
+        if (!spec.HasErrors) DataFlowValidation.Check(spec, steps);
     }
 
     private static void CheckStep(ObjectCheck step, List<string> names)

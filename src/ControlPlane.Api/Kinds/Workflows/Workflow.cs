@@ -20,6 +20,9 @@ public sealed record Workflow : IResource<Workflow>
     /// <summary>The label with the workflow's name, on its runs.</summary>
     public const string Label = "controlplane.dev/workflow";
 
+    /// <summary>Marks the runs of a backfill, which history limits and the concurrency policy ignore.</summary>
+    public const string BackfillLabel = "controlplane.dev/backfill";
+
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "workflows");
 
     public static JsonTypeInfo<Workflow> TypeInfo { get; } = KindJson.TypeInfo<Workflow>(new WorkflowJson());
@@ -38,6 +41,9 @@ public sealed record Workflow : IResource<Workflow>
                 Status.LastScheduleTime ?? Metadata.CreationTimestamp)
             : null;
 
+    /// <summary>Returns the name of the run for a scheduled time.</summary>
+    public string RunNameFor(DateTimeOffset slot) => $"{Metadata.Name}-{slot.ToUnixTimeSeconds()}";
+
     /// <summary>Creates the document of a run, which has a copy of the steps and is owned by this workflow.</summary>
     /// <param name="name">Null lets the server generate one.</param>
     public JsonObject ToRunDocument(string? name, DateTimeOffset? scheduledTime) => new()
@@ -53,7 +59,10 @@ public sealed record Workflow : IResource<Workflow>
                 new JsonArray(JsonSerializer.SerializeToNode(OwnerReference.To(this), KindJson.OwnerReference)),
         },
         ["spec"] = JsonSerializer.SerializeToNode(
-            new WorkflowRun { Spec = new() { Steps = Spec.Steps, ScheduledTime = scheduledTime } },
+            new WorkflowRun
+            {
+                Spec = new() { Steps = Spec.Steps, ScheduledTime = scheduledTime, Parameters = Spec.Parameters },
+            },
             WorkflowRun.TypeInfo)!["spec"]!.DeepClone(),
     };
 }
@@ -88,6 +97,10 @@ public sealed record WorkflowSpec
 
     /// <summary>The steps, at most 200.</summary>
     public ImmutableArray<WorkflowStep> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>The names and default values of the parameters, at most 16 KiB in total.</summary>
+    [Field(Since = 4)]
+    public ImmutableDictionary<string, string>? Parameters { get; init; }
 }
 
 /// <summary>A Job and its dependencies.</summary>
@@ -107,6 +120,47 @@ public sealed record WorkflowStep
     /// <remarks>Raw JSON, so that no field is lost.</remarks>
     [Field(Schema = "io.k8s.api.batch.v1.JobSpec")]
     public JsonElement? Job { get; init; }
+
+    /// <summary>The parameters and outputs that its containers receive as environment variables.</summary>
+    [Field(Since = 4)]
+    public ImmutableArray<WorkflowInput> Inputs { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>The names of the values that its first container writes to the file $WORKFLOW_OUTPUTS.</summary>
+    [Field(Since = 4)]
+    public ImmutableArray<string> Outputs { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>Runs one Job for each item of a list.</summary>
+    [Field(Since = 4)]
+    public WorkflowFanOut? ForEach { get; init; }
+}
+
+/// <summary>An environment variable whose value is a parameter, or an output of an earlier step.</summary>
+public sealed record WorkflowInput
+{
+    /// <summary>The variable's name.</summary>
+    public string Name { get; init => field = value ?? ""; } = "";
+
+    /// <summary>The name of a parameter. Excludes step and output.</summary>
+    public string? Parameter { get; init; }
+
+    /// <summary>A step that this one runs after, directly or indirectly.</summary>
+    public string? Step { get; init; }
+
+    /// <summary>An output of that step. After a fan-out, the value is a JSON array in item order.</summary>
+    public string? Output { get; init; }
+}
+
+/// <summary>The list that a step fans out over. A run has at most 500 items.</summary>
+public sealed record WorkflowFanOut
+{
+    /// <summary>A step that this one runs after, directly or indirectly.</summary>
+    public string Step { get; init => field = value ?? ""; } = "";
+
+    /// <summary>An output of that step, whose value is a JSON array.</summary>
+    public string Output { get; init => field = value ?? ""; } = "";
+
+    /// <summary>The maximum number of items that run at once. Defaults to 10.</summary>
+    public int? Parallelism { get; init; }
 }
 
 /// <summary>A summary of the runs.</summary>

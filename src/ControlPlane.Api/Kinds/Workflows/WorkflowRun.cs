@@ -28,6 +28,10 @@ public sealed record WorkflowRun : IResource<WorkflowRun>
     /// <summary>Whether all steps have ended and no retry is requested.</summary>
     [JsonIgnore]
     public bool IsFinished => Status.Attempt == Spec.Attempt && Status.Phase is "Succeeded" or "Failed";
+
+    /// <summary>Whether the current attempt was asked to stop.</summary>
+    [JsonIgnore]
+    public bool IsStopped => Spec.StoppedAttempt is { } stopped && stopped == Spec.Attempt;
 }
 
 /// <summary>The steps to run.</summary>
@@ -41,6 +45,14 @@ public sealed record WorkflowRunSpec
 
     /// <summary>The steps. Immutable.</summary>
     public ImmutableArray<WorkflowStep> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>The values of the parameters. Immutable.</summary>
+    [Field(Since = 4)]
+    public ImmutableDictionary<string, string>? Parameters { get; init; }
+
+    /// <summary>Setting it to the current attempt stops that attempt, and keeps its logs.</summary>
+    [Field(Since = 4)]
+    public int? StoppedAttempt { get; init; }
 }
 
 /// <summary>The results so far.</summary>
@@ -60,6 +72,10 @@ public sealed record WorkflowRunStatus
 
     /// <summary>The state of each step.</summary>
     public ImmutableArray<WorkflowStepStatus> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>The state of each item of the steps that fan out.</summary>
+    [Field(Since = 4)]
+    public ImmutableArray<WorkflowStepStatus> Items { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
 /// <summary>The state of one step.</summary>
@@ -85,6 +101,18 @@ public sealed record WorkflowStepStatus
 
     /// <summary>The time at which its Job ended.</summary>
     public DateTimeOffset? CompletionTime { get; init; }
+
+    /// <summary>The position of an item in its list, from 0.</summary>
+    [Field(Since = 4)]
+    public int? Index { get; init; }
+
+    /// <summary>The values that it wrote, once it has succeeded.</summary>
+    [Field(Since = 4)]
+    public ImmutableDictionary<string, string>? Outputs { get; init; }
+
+    /// <summary>STEP, or STEP[INDEX] for an item.</summary>
+    [JsonIgnore]
+    public string DisplayName => Index is null ? Name : $"{Name}[{Index}]";
 
     [JsonIgnore]
     public bool HasEnded => Phase is "Succeeded" or "Failed" or "Skipped";

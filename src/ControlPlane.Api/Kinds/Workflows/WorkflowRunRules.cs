@@ -21,7 +21,13 @@ internal sealed class WorkflowRunRules() : StepRules(nameLengthMax: 63)
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         var spec = updated.ChildOrEmpty("spec");
-        spec.Immutable(existing["spec"], "scheduledTime");
+        spec.Immutable(existing["spec"], "scheduledTime", "parameters");
+        if (spec.Number("stoppedAttempt") != existing.Number("spec", "stoppedAttempt")
+            && spec.Number("stoppedAttempt") != spec.Number("attempt"))
+        {
+            spec.Invalid("stoppedAttempt", "can only be set to spec.attempt; to resume a stopped run, retry it");
+        }
+
         if (!JsonNode.DeepEquals(spec.Value["steps"], existing.At("spec", "steps")))
         {
             spec.Forbidden("steps", "field is immutable; change the Workflow and start a new run");

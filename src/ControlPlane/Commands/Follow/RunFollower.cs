@@ -18,11 +18,13 @@ internal static class RunFollower
     public static async Task RunAsync(IResourceClient client, ILogSource logs, ResourceObject latest,
         Terminal terminal, CancellationToken cancellationToken)
     {
-        var run = await FollowAsync(client, latest, terminal, cancellationToken);
-        if (run.Status.Steps.FirstOrDefault(step => step.Phase == "Failed") is not { } failed) return;
-        var (cause, command) = await ExplainAsync(client, logs, latest.Namespace!, failed.Job, cancellationToken);
+        var run = await FollowAsync(client, latest, terminal, terminal.Out, cancellationToken);
+        if (StepsOf(run).FirstOrDefault(step => step.Phase == "Failed") is not { } failed) return;
+        var (cause, command) = failed is { Job: null } or { Reason: "Stopped" or "InvalidOutputs" or "OutputsTooLarge" }
+            ? ($": {failed.Message}", $"describe workflowrun/{latest.Name}")
+            : await ExplainAsync(client, logs, latest.Namespace!, failed.Job, cancellationToken);
         throw new CommandException(PrintableText.Of($"""
-            step {failed.Name} failed{cause}
+            step {failed.DisplayName} failed{cause}
               see why:   controlplane {command} -n {latest.Namespace}
               try again: controlplane workflow retry -n {latest.Namespace} {latest.Name}
             """));
@@ -58,13 +60,19 @@ internal static class RunFollower
         return (cause, command);
     }
 
-    // Returns the run once it has ended.
-    private static async Task<WorkflowRun> FollowAsync(
-        IResourceClient client, ResourceObject latest, Terminal terminal, CancellationToken cancellationToken)
+    private static IEnumerable<WorkflowStepStatus> StepsOf(WorkflowRun run) => run.Status.Steps
+        .SelectMany(step => run.Status.Items.Where(item => item.Name == step.Name).Append(step))
+        // Dictionaries are compared by reference.
+        .Select(step => step with { Outputs = null });
+
+    /// <summary>Returns the run once it has ended.</summary>
+    public static async Task<WorkflowRun> FollowAsync(IResourceClient client, ResourceObject latest, Terminal terminal,
+        TextWriter progress, CancellationToken cancellationToken)
     {
-        var (key, printed) = (latest.Key, latest.As<WorkflowRun>().Status.Steps.ToHashSet());
+        var (key, printed) = (latest.Key, StepsOf(latest.As<WorkflowRun>()).ToHashSet());
         var query = new ListQuery(key.Namespace, FieldSelector: $"metadata.name={key.Name}");
         var (stream, run) = (CommandWatch.Create(terminal), latest.As<WorkflowRun>());
+        if (run.IsFinished) return run;
         // Watch from the write itself, because a history limit can delete the run as soon as it ends.
         stream.Revision = latest.ResourceVersion;
         await stream.RunAsync(client, key.Resource, query, list => Report(list.Items.SingleOrDefault()),
@@ -74,12 +82,12 @@ internal static class RunFollower
         void Report(ResourceObject? item)
         {
             run = item?.As<WorkflowRun>() ?? throw new CommandException($"run {key.Name} was deleted");
-            foreach (var step in run.Status.Steps.Where(step => step is not { Phase: "Pending", Message: null }))
+            foreach (var step in StepsOf(run).Where(step => step is not { Phase: "Pending", Message: null }))
             {
                 if (!printed.Add(step)) continue;
-                var name = step.Name.PadRight(run.Spec.Steps.Max(other => other.Name.Length));
-                var detail = step.Phase == "Running" ? $"job/{step.Job}" : step.Message;
-                terminal.Out.WriteLine(PrintableText.Of($"{name}  {step.Phase,-9}  {detail}".TrimEnd()));
+                var name = step.DisplayName.PadRight(run.Spec.Steps.Max(other => other.Name.Length));
+                var detail = step is { Phase: "Running", Job: not null } ? $"job/{step.Job}" : step.Message;
+                progress.WriteLine(PrintableText.Of($"{name}  {step.Phase,-9}  {detail}".TrimEnd()));
             }
 
             if (run.IsFinished) stream.Stop();

@@ -110,7 +110,8 @@ internal static class LogsCommand
     // Returns the Job of a failed step, or else of a running one, or else of the one that started last.
     private static Task<ResourceObject> StepOf(Cluster cluster, ResourceObject run, CancellationToken cancellationToken)
     {
-        var step = run.As<WorkflowRun>().Status.Steps.Where(one => one is { Job: not null, StartTime: not null })
+        var status = run.As<WorkflowRun>().Status;
+        var step = status.Steps.Concat(status.Items).Where(one => one is { Job: not null, StartTime: not null })
             .OrderBy(one => (one.Phase == "Failed", one.Phase == "Running", one.StartTime)).LastOrDefault()
             ?? throw new CommandException($"{ObjectLabel.Of(run)} has not started a step yet; see why with: "
                 + $"controlplane describe {ObjectLabel.Of(run)}");

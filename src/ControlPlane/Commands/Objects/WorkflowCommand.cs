@@ -12,18 +12,18 @@ using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Commands.Objects;
 
-/// <summary><c>controlplane workflow run</c> and <c>retry</c>.</summary>
+/// <summary><c>controlplane workflow run</c>, <c>stop</c>, <c>retry</c> and <c>backfill</c>.</summary>
 internal static class WorkflowCommand
 {
     private delegate Task<ResourceObject> Start(Cluster cluster, ParseResult parsed, CancellationToken cancellation);
 
     public static Command Create(Terminal terminal) =>
-        new CommandWithExamples("workflow", "Start and retry the runs of a Workflow.", """
+        new CommandWithExamples("workflow", "Start, stop and retry the runs of a Workflow.", """
             controlplane workflow run nightly --follow
             controlplane workflow retry nightly-1767232800
             """)
         {
-            CreateRun(terminal), CreateRetry(terminal),
+            CreateRun(terminal), CreateStop(terminal), CreateRetry(terminal), CreateBackfill(terminal),
         };
 
     private static Command CreateRun(Terminal terminal)
@@ -34,18 +34,21 @@ internal static class WorkflowCommand
             Description = "The run's name (default: the Workflow's, with a random suffix)",
             HelpName = "NAME",
         };
+        var parameters = ParameterOption();
         var command = new CommandWithExamples("run", "Start a run now, regardless of the schedule.", """
             controlplane workflow run nightly --follow
             controlplane workflow run nightly --name release-7    # fails if that run exists
+            controlplane workflow run nightly -p region=eu
             """)
         {
-            workflow, name,
+            workflow, name, parameters,
         };
         return WithAction(command, terminal, "created", async (cluster, parsed, cancellationToken) =>
         {
             var found = await cluster.Client.GetAsync(
                 KeyOf(cluster, Workflow.Resource, parsed.GetValue(workflow)!), cancellationToken);
-            var run = found.As<Workflow>().ToRunDocument(parsed.GetValue(name), scheduledTime: null);
+            var run = WithParameters(found.As<Workflow>(), parsed.GetValue(parameters))
+                .ToRunDocument(parsed.GetValue(name), scheduledTime: null);
             return await cluster.Client.CreateAsync(
                 WorkflowRun.Resource, cluster.Namespace, Encode(run), WriteQuery.Default, cancellationToken);
         });
@@ -54,7 +57,7 @@ internal static class WorkflowCommand
     private static Command CreateRetry(Terminal terminal)
     {
         var name = new Argument<string>("run") { Description = "The name of a failed WorkflowRun", HelpName = "RUN" };
-        var command = new CommandWithExamples("retry", "Repeat the failed steps of a run, and those after them.", """
+        var command = new CommandWithExamples("retry", "Repeat the failed steps and items, and all later steps.", """
             controlplane get workflowruns
             controlplane workflow retry nightly-1767232800 --follow
             """)
@@ -76,6 +79,101 @@ internal static class WorkflowCommand
             return await cluster.Client.PatchAsync(
                 key, null, PatchKind.Merge, Encode(patch), WriteQuery.Default, cancellationToken);
         });
+    }
+
+    private static Command CreateStop(Terminal terminal)
+    {
+        var name = new Argument<string>("run") { Description = "The name of a WorkflowRun", HelpName = "RUN" };
+        var command = new CommandWithExamples("stop", "Stop a run, and keep its results and logs.", """
+            controlplane workflow stop nightly-1767232800
+            controlplane workflow retry nightly-1767232800    # resumes it
+            """)
+        {
+            name,
+        };
+        return WithAction(command, terminal, "stopped", async (cluster, parsed, cancellationToken) =>
+        {
+            var key = KeyOf(cluster, WorkflowRun.Resource, parsed.GetValue(name)!);
+            var run = (await cluster.Client.GetAsync(key, cancellationToken)).As<WorkflowRun>();
+            if (run is { IsFinished: true, IsStopped: false })
+            {
+                throw new CommandException($"run {key.Name} has already finished; see: controlplane get workflowruns");
+            }
+
+            var patch = new JsonObject { ["spec"] = new JsonObject { ["stoppedAttempt"] = run.Spec.Attempt } };
+            // Strict, because an earlier server would drop the field and report success.
+            return await cluster.Client.PatchAsync(key, null, PatchKind.Merge, Encode(patch),
+                WriteQuery.Default with { IsStrict = true }, cancellationToken);
+        });
+    }
+
+    private static Command CreateBackfill(Terminal terminal)
+    {
+        var name = new Argument<string>("workflow") { Description = "The Workflow's name", HelpName = "WORKFLOW" };
+        var (from, to, parameters) = (Bound("--from", "first"), Bound("--to", "last"), ParameterOption());
+        var parallelism = new Option<int>("--parallelism")
+        {
+            Description = "The maximum number of runs at once",
+            HelpName = "COUNT",
+            DefaultValueFactory = _ => 3,
+        };
+        var command = new CommandWithExamples("backfill", "Run the past slots of a schedule that have no run.", """
+            controlplane workflow backfill nightly --from 2026-01-01 --to 2026-01-31
+            controlplane workflow backfill hourly --from 2026-01-01T06:00:00Z --to 2026-01-01 --parallelism 1
+            """)
+        {
+            name, from, to, parallelism, parameters,
+        };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var width = parsed.GetValue(parallelism);
+            if (width is < 1 or > 50) throw new UsageException($"--parallelism is {width}; use 1 to 50");
+            using var cluster = options.Connect(parsed, terminal);
+            var found = await cluster.Client.GetAsync(
+                KeyOf(cluster, Workflow.Resource, parsed.GetValue(name)!), cancellationToken);
+            var workflow = WithParameters(found.As<Workflow>(), parsed.GetValue(parameters));
+            var slots = Backfill.Slots(
+                workflow, parsed.GetValue(from)!, parsed.GetValue(to)!, TimeProvider.System.GetUtcNow());
+            await new Backfill(cluster.Client, workflow, terminal).RunAsync(slots, width, cancellationToken);
+            return ExitCode.Success;
+        });
+        return command;
+
+        static Option<string> Bound(string flag, string which) => new(flag)
+        {
+            Description = $"The {which} day, in the Workflow's time zone, or an RFC 3339 time",
+            HelpName = "DATE",
+            Required = true,
+        };
+    }
+
+    private static Option<string[]> ParameterOption() => new("--parameter", "-p")
+    {
+        Description = "Override a parameter's default (repeatable)",
+        HelpName = "NAME=VALUE",
+    };
+
+    private static Workflow WithParameters(Workflow workflow, string[]? assignments)
+    {
+        var values = workflow.Spec.Parameters;
+        foreach (var assignment in assignments ?? [])
+        {
+            if (assignment.Split('=', 2) is not [var name, var value])
+            {
+                throw new UsageException($"--parameter \"{assignment}\" has no value; write NAME=VALUE");
+            }
+
+            if (values?.ContainsKey(name) != true)
+            {
+                throw new CommandException($"workflow {workflow.Metadata.Name} has no parameter \"{name}\"; "
+                    + (values is null ? "set spec.parameters" : $"use: {string.Join(", ", values.Keys.Order())}"));
+            }
+
+            values = values.SetItem(name, value);
+        }
+
+        return workflow with { Spec = workflow.Spec with { Parameters = values } };
     }
 
     private static Command WithAction(Command command, Terminal terminal, string outcome, Start start)

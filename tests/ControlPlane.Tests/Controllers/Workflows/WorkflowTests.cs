@@ -16,7 +16,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Controllers.Workflows;
 
-public sealed class WorkflowTests
+public sealed partial class WorkflowTests
 {
     private const string JobSpec = "{template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}";
 
@@ -155,13 +155,15 @@ public sealed class WorkflowTests
         _api.Create(kind, Parse($"metadata: {{name: r}}\nspec: {{{spec.Replace("JOB", $"job: {JobSpec}")}}}"));
 
     // Each Job finishes and is deleted before the reconcilers see it, as with a TTL of zero during an election.
-    private Task FinishJobsAsync(string failing = "") => ConvergeAsync(job =>
+    private Task FinishJobsAsync(string failing = "") => ConvergeAsync(job => Finish(job, failing));
+
+    private void Finish(ResourceObject job, string failing)
     {
         var type = job.Name == failing ? "Failed" : "Complete";
         _api.Patch(job.Key, Parse($"status: {{conditions: [{{type: {type}, status: 'True', message: done}}]}}"),
             "status");
         _api.Delete(job.Key, new(DeletePropagation.Background));
-    });
+    }
 
     private async Task ConvergeAsync(Action<ResourceObject>? onStarted = null)
     {
@@ -180,6 +182,7 @@ public sealed class WorkflowTests
             }
 
             await ReconcileAsync(new StepRelease());
+            await ReconcileAsync(new OutputRelease());
         }
     }
 

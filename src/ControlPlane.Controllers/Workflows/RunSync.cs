@@ -1,0 +1,215 @@
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Workflows;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Controllers.Workflows;
+
+/// <summary>One reconciliation of an unfinished run.</summary>
+internal sealed class RunSync(WorkflowRun run, World world)
+{
+    private const string UpstreamFailed = "UpstreamFailed", Stopped = "Stopped", StopMessage = "the run was stopped";
+    private const int MessageLengthMax = 500, DefaultParallelism = 10;
+
+    // The status holds all items and outputs, and must fit in one object even if JSON escapes every byte.
+    private const int ItemsMax = 500, OutputBytesMax = 100_000;
+
+    // How long the cache of pods may lag behind that of Jobs.
+    private static readonly TimeSpan PodTimeout = TimeSpan.FromMinutes(1);
+
+    private readonly Plan _plan = new();
+    private readonly List<WorkflowStepStatus> _items = [.. run.Status.Items];
+
+    private readonly Dictionary<string, WorkflowStepStatus> _recorded =
+        run.Status.Steps.DistinctBy(step => step.Name).ToDictionary(step => step.Name);
+
+    private int _outputBytes = run.Status.Steps.Concat(run.Status.Items).Sum(step => StepOutputs.SizeOf(step.Outputs));
+
+    public Plan Decide()
+    {
+        var steps = StepOrder.Layers(run.Spec.Steps).SelectMany(layer => layer).ToList();
+        var isPlanned = run.Status.Attempt == run.Spec.Attempt && steps.All(step => _recorded.ContainsKey(step.Name));
+        var results = isPlanned ? steps.ConvertAll(step => Advance(step, _recorded[step.Name])) : BeginAttempt(steps);
+        var failed = results.FindAll(step => step.Phase == "Failed");
+        var isFinished = results.All(step => step.HasEnded);
+        var problems = failed
+            .Concat(results.Concat(_items).Where(step => step is { Phase: "Pending", Message: not null }))
+            .Select(step => $"step {step.DisplayName} {(step.HasEnded ? "failed" : "cannot start")}: {step.Message}")
+            .ToList();
+        return _plan.SetStatus(run, run with
+        {
+            Status = new()
+            {
+                Attempt = run.Spec.Attempt,
+                Phase = !isFinished ? "Running" : failed.Count > 0 ? "Failed" : "Succeeded",
+                Message = problems.Count == 0 ? null : Excerpt.Of(string.Join("; ", problems), MessageLengthMax),
+                CompletionTime = isFinished ? world.Now : null,
+                Steps = [.. results],
+                Items = [.. _items],
+            },
+        });
+    }
+
+    // Keeps the results of the previous attempt, except those of the failed steps and items and of all later steps.
+    private List<WorkflowStepStatus> BeginAttempt(List<WorkflowStep> sorted)
+    {
+        var repeated = new HashSet<string>();
+        return sorted.ConvertAll(step =>
+        {
+            var isOutdated = repeated.Overlaps(step.After);
+            if (_recorded.GetValueOrDefault(step.Name) is { Phase: not "Failed" } kept && !isOutdated) return kept;
+            repeated.Add(step.Name);
+            _items.RemoveAll(item => item.Name == step.Name && (isOutdated || item.Phase != "Succeeded"));
+            return Pending(step, index: null);
+        });
+    }
+
+    private WorkflowStepStatus Pending(WorkflowStep step, int? index) => new()
+    {
+        Name = step.Name,
+        Index = index,
+        Phase = "Pending",
+        Job = step.ForEach is null || index is not null ? StepJobs.NameOf(run, step, index) : null,
+    };
+
+    // The status is that of the step, or of one of its items.
+    private WorkflowStepStatus Advance(WorkflowStep step, WorkflowStepStatus status)
+    {
+        if (status.HasEnded) return status;
+        try
+        {
+            if (status.Job is null) return status.Phase == "Running" ? AdvanceItems(step, status) : Start(step, status);
+            var job = world.Get<Job>(run.Metadata.Namespace, status.Job);
+            if (job?.Metadata.ControllerRef?.Uid != run.Metadata.Uid) job = null;
+            if (job is null && status.Phase != "Running") return Start(step, status);
+            status = Observe(status, job, world.Now);
+            if (status.Phase == "Succeeded") return step.Outputs.IsEmpty ? status : WithOutputs(step, status, job!);
+            if (!run.IsStopped) return status;
+            if (status.HasEnded) return Fail(status, Stopped, StopMessage);
+            StepStop.Stop(_plan, job!, world);
+            return status;
+        }
+        catch (StepException failure)
+        {
+            return Fail(status, failure.Reason, failure.Message);
+        }
+    }
+
+    private WorkflowStepStatus Start(WorkflowStep step, WorkflowStepStatus status)
+    {
+        var parents = step.After.Select(parent => _recorded[parent]).ToList();
+        if (!parents.All(parent => parent.HasEnded)) return status;
+        if (SkipCause(step, parents) is var (reason, message))
+        {
+            return status with { Phase = "Skipped", Job = null, Reason = reason, Message = message };
+        }
+
+        if (run.IsStopped) return Fail(status, Stopped, StopMessage);
+        if (status.Job is not { } name) return step.ForEach is { } source ? FanOut(step, source, status) : status;
+        if (world.CreateError is { } error) return status with { Message = Excerpt.Of(error, MessageLengthMax) };
+        _plan.CreateFor(run, Job.Resource, StepJobs.Build(run, step, name, StepInputs.Of(run, step, status.Index)),
+            Plan.EventOnCreate(run, "Normal", "SuccessfulCreate", $"Created job {name}"));
+        return status;
+    }
+
+    // Only records the items, because a Job must be in the stored status before it exists.
+    private WorkflowStepStatus FanOut(WorkflowStep step, WorkflowFanOut source, WorkflowStepStatus status)
+    {
+        var count = StepInputs.ItemsOf(run, source).Count;
+        var kept = _items.FindAll(item => item.Name == step.Name);
+        if (_items.Count - kept.Count + count > ItemsMax)
+        {
+            return Fail(status, "TooManyItems",
+                $"its {count} items take the run past the limit of {ItemsMax}; put more work in each item");
+        }
+
+        _items.RemoveAll(item => item.Name == step.Name);
+        _items.AddRange(Enumerable.Range(0, count)
+            .Select(index => kept.Find(item => item.Index == index) ?? Pending(step, index)));
+        return status with { Phase = "Running", StartTime = world.Now };
+    }
+
+    // Items start in order, so the first unfinished ones include all that have a Job, whatever the cache shows.
+    private WorkflowStepStatus AdvanceItems(WorkflowStep step, WorkflowStepStatus status)
+    {
+        var slots = run.IsStopped ? ItemsMax : step.ForEach?.Parallelism ?? DefaultParallelism;
+        for (var index = 0; index < _items.Count && slots > 0; index++)
+        {
+            if (_items[index].Name != step.Name || _items[index].HasEnded) continue;
+            _items[index] = Advance(step, _items[index]);
+            slots--;
+        }
+
+        var items = _items.FindAll(item => item.Name == step.Name);
+        if (!items.All(item => item.HasEnded)) return status;
+        return items.FindAll(item => item.Phase == "Failed") is [var first, ..] failed
+            ? Fail(status, "ItemsFailed",
+                $"{failed.Count} of {items.Count} items failed; item {first.Index}: {first.Message}")
+            : status with { Phase = "Succeeded", CompletionTime = world.Now };
+    }
+
+    private WorkflowStepStatus WithOutputs(WorkflowStep step, WorkflowStepStatus status, Job job)
+    {
+        var pod = world.OwnedBy<Pod>(job).Where(one => one.Status.Phase == "Succeeded")
+            .MaxBy(one => (one.Metadata.CreationTimestamp, one.Metadata.Name));
+        if (pod is null)
+        {
+            if (world.Now - status.CompletionTime >= PodTimeout)
+            {
+                return Fail(status, "OutputsLost", "its pod was removed before its outputs were read; retry the run");
+            }
+
+            _plan.RequeueAfter(PodTimeout);
+            return status with { Phase = "Running", CompletionTime = null };
+        }
+
+        var outputs = StepOutputs.Read(step, pod);
+        var total = _outputBytes + StepOutputs.SizeOf(outputs);
+        if (total > OutputBytesMax) throw StepOutputs.TooLarge("the run's outputs", OutputBytesMax);
+        _outputBytes = total;
+        return status with { Outputs = outputs };
+    }
+
+    private WorkflowStepStatus Fail(WorkflowStepStatus status, string reason, string message) => status with
+    {
+        Phase = "Failed",
+        Job = status.StartTime is null ? null : status.Job,
+        Reason = reason,
+        Message = message,
+        CompletionTime = status.CompletionTime ?? world.Now,
+    };
+
+    private static WorkflowStepStatus Observe(WorkflowStepStatus status, Job? job, DateTimeOffset now)
+    {
+        status = status with { StartTime = status.StartTime ?? job?.Metadata.CreationTimestamp, Message = null };
+        if (job is { IsFinished: false, Metadata.IsBeingDeleted: false }) return status with { Phase = "Running" };
+        if (job is { IsComplete: true })
+        {
+            return status with { Phase = "Succeeded", CompletionTime = job.Status.CompletionTime ?? now };
+        }
+
+        var failure = job?.Status.Conditions.Find("Failed")
+            ?? new() { Reason = "JobDeleted", Message = "its Job was deleted before it finished" };
+        return status with
+        {
+            Phase = "Failed",
+            Reason = failure.Reason,
+            Message = Excerpt.Of(failure.Message ?? "", MessageLengthMax),
+            CompletionTime = failure.LastTransitionTime ?? now,
+        };
+    }
+
+    // A step that was skipped because of a failure passes that failure on, so one handler can cover a whole chain.
+    private static (string Reason, string? Message)? SkipCause(WorkflowStep step, List<WorkflowStepStatus> parents) =>
+        (step.When, parents.Find(parent => parent is { Phase: "Failed" } or { Reason: UpstreamFailed })) switch
+        {
+            ("AllEnded", _) or ("AnyFailed", not null) => null,
+            ("AnyFailed", null) => ("NotNeeded", "no step before it failed"),
+            (_, { Phase: "Failed" } failed) => (UpstreamFailed, $"step {failed.Name} failed"),
+            (_, { } blocked) => (UpstreamFailed, blocked.Message),
+            _ => parents.Find(parent => parent.Phase == "Skipped") is { } skipped
+                ? ("NotNeeded", $"step {skipped.Name} was skipped") : null,
+        };
+}
