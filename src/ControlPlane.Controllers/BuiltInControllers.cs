@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Acme;
 using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Events;
@@ -41,6 +42,7 @@ internal static class BuiltInControllers
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),
             IngressController.Create(context),
+            new AcmeController(context),
             new SweepController(
                 context, "node-controller", options.Nodes.SweepPeriod, [Node.Resource, Pod.Resource],
                 heartbeats.Sweep, wakes: Node.Resource),

@@ -36,10 +36,16 @@ internal sealed class ClaimWatches
         {
             if (!_isStale) return _claims;
             _isStale = false;
-            return _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes),
+            _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes),
                 _features.Views<ConfigMap>().FirstOrDefault(), _namespaces.Views<Namespace>(), _records.Views<Lease>());
+            AcmeHosts = AcmeSettings.Of(Classes) is null ? []
+                : AcmeHost.Select(_claims, _namespaces.Views<Namespace>());
+            return _claims;
         }
     }
+
+    /// <summary>As of the last read of <see cref="Claims"/>.</summary>
+    public List<AcmeHost> AcmeHosts { get; private set; } = [];
 
     /// <summary>Waits for the first lists.</summary>
     /// <param name="forbidden">

@@ -18,28 +18,43 @@ internal sealed class IngressCertificates(ILogger logger)
     public SslStreamCertificateContext? Find(IEnumerable<ObjectName> secrets) =>
         secrets.Select(name => _loaded.GetValueOrDefault(name).Chain).FirstOrDefault(chain => chain is not null);
 
+    public Secret? SourceOf(ObjectName name) => _loaded.GetValueOrDefault(name).Source;
+
     /// <summary>Loads a Secret if it has changed. If it is invalid, its previous certificate stays in use.</summary>
     public void Load(ObjectName name, Secret secret)
     {
         var (previous, chain) = _loaded.GetValueOrDefault(name);
         if (ReferenceEquals(previous, secret)) return;
+
+        // An ACME host's Secret also changes during an order, and has no certificate at first.
+        _loaded[name] = (secret, PemOf(secret) == PemOf(previous) ? chain : Parse(name, secret) ?? chain);
+    }
+
+    public void Remove(ObjectName name) => _loaded.TryRemove(name, out _);
+
+    private static (string Chain, string Key) PemOf(Secret? secret)
+    {
+        string Read(string key) => Encoding.UTF8.GetString(secret?.Data?.GetValueOrDefault(key) ?? []);
+        return (Read("tls.crt"), Read("tls.key"));
+    }
+
+    private SslStreamCertificateContext? Parse(ObjectName name, Secret secret)
+    {
         try
         {
-            string Pem(string key) => Encoding.UTF8.GetString(secret.Data?.GetValueOrDefault(key) ?? []);
+            var pem = PemOf(secret);
             var issuers = new X509Certificate2Collection();
-            issuers.ImportFromPem(Pem("tls.crt"));
-            chain = SslStreamCertificateContext.Create(
-                X509Certificate2.CreateFromPem(Pem("tls.crt"), Pem("tls.key")), issuers, offline: true);
+            issuers.ImportFromPem(pem.Chain);
+            var chain = SslStreamCertificateContext.Create(
+                X509Certificate2.CreateFromPem(pem.Chain, pem.Key), issuers, offline: true);
             logger.LogInformation("loaded the certificate in Secret {Secret}", name);
+            return chain;
         }
         catch (Exception invalid) when (invalid is CryptographicException or ArgumentException or NotSupportedException)
         {
             logger.LogWarning("ignoring Secret {Secret}: tls.crt and tls.key must be a PEM certificate and its key: "
                 + "{Reason}", name, invalid.Message);
+            return null;
         }
-
-        _loaded[name] = (secret, chain);
     }
-
-    public void Remove(ObjectName name) => _loaded.TryRemove(name, out _);
 }

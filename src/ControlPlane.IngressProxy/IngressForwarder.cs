@@ -27,11 +27,17 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
 
     public ForwardedHeaders Forwarded { get; set; } = new([]);
 
+    public AcmeResponder? Acme { get; init; }
+
     public async Task HandleAsync(HttpContext context)
     {
         try
         {
-            await RouteAsync(context, new(context, Forwarded));
+            var request = new ProxiedRequest(context, Forwarded);
+
+            // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.
+            var authority = new HostString(context.Request.Headers.Host.ToString());
+            await (Acme?.Respond(context, request, authority) ?? RouteAsync(context, request, authority.Host));
         }
         catch (BadHttpRequestException bad)
         {
@@ -51,10 +57,8 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
         _http2.Dispose();
     }
 
-    private async Task RouteAsync(HttpContext context, ProxiedRequest request)
+    private async Task RouteAsync(HttpContext context, ProxiedRequest request, string host)
     {
-        // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.
-        var host = new HostString(context.Request.Headers.Host.ToString()).Host;
         List<IPEndPoint>? failed = null;
         for (var pauses = 0; pauses < PausesMax && failed is not { Count: AttemptsMax };)
         {

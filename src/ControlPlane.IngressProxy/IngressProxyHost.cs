@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
@@ -40,21 +41,20 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly IngressForwarder _forwarder;
     private readonly IngressCertificates _certificates;
+    private readonly AcmeResponder _acme;
     private readonly IngressListener _http, _https;
     private PortHandover? _handover;
     private List<Uri>? _servers;
-    private (string Http, string Https) _reported;
+    private Report? _reported;
 
     public IngressProxyHost(ProxyPod pod, TimeProvider time, ILogger logger)
     {
         (_pod, _time, _logger) = (pod, time, logger);
-        _forwarder = new(time, logger);
         _certificates = new(logger);
+        _acme = new(_certificates, () => _https!.IsListening ? _https.Address.Port : null, time);
+        _forwarder = new(time, logger) { Acme = _acme };
         _http = new(_forwarder.HandleAsync, null, time) { Inherit = InheritAsync };
-        _https = new(_forwarder.HandleAsync, name => _certificates.Find(_forwarder.Routes.SecretsFor(name)), time)
-        {
-            Inherit = InheritAsync,
-        };
+        _https = new(_forwarder.HandleAsync, CertificateFor, time) { Inherit = InheritAsync };
     }
 
     /// <summary>Serves until canceled.</summary>
@@ -87,6 +87,9 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         await Task.WhenAll(_http.DisposeAsync().AsTask(), _https.DisposeAsync().AsTask());
         _forwarder.Dispose();
     }
+
+    private SslStreamCertificateContext? CertificateFor(string serverName) =>
+        _certificates.Find(_forwarder.Routes.SecretsFor(serverName)) ?? _acme.CertificateFor(serverName);
 
     private async Task WatchUntilCaChangesAsync(CancellationToken cancellationToken)
     {
@@ -121,6 +124,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
                 connection.LearnServers(_servers = ServersIn(servers));
                 _forwarder.Forwarded = ForwardedHeaders.Of(ingresses.Classes);
                 _forwarder.Routes = new(ingresses.Claims, services.Views<Service>(), slices.Views<EndpointSlice>());
+                _acme.SetHosts(ingresses.AcmeHosts);
                 await SyncSecretsAsync(group, secrets);
             }
 
@@ -136,7 +140,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             var ports = await Task.WhenAll(
                 ListenAsync(_http, own, BuiltInIngress.HttpAnnotation, "80", cancellationToken),
                 ListenAsync(_https, own, BuiltInIngress.HttpsAnnotation, "443", cancellationToken));
-            if ((ports[0], ports[1]) != _reported) await ReportAsync(client, (ports[0], ports[1]), cancellationToken);
+            var report = new Report(ports[0], ports[1], _acme.Challenges);
+            if (report != _reported) await ReportAsync(client, report, cancellationToken);
             if (_http.IsListening || _https.IsListening) _handover.Offer();
         }
     }
@@ -169,7 +174,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     // Each Secret needs its own watch, because the proxy may not list Secrets.
     private async Task SyncSecretsAsync(InformerGroup group, Dictionary<ObjectName, Informer> watches)
     {
-        var wanted = _forwarder.Routes.Secrets;
+        HashSet<ObjectName> wanted = [.. _forwarder.Routes.Secrets, .. _acme.Secrets];
         foreach (var name in watches.Keys.Except(wanted).ToList())
         {
             await group.StopAsync(watches[name]);
@@ -201,8 +206,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         return $"{address} {listener.Error}".TrimEnd();
     }
 
-    private async Task ReportAsync(
-        HttpResourceClient client, (string Http, string Https) ports, CancellationToken cancellationToken)
+    private async Task ReportAsync(HttpResourceClient client, Report report, CancellationToken cancellationToken)
     {
         var lease = new Lease
         {
@@ -212,8 +216,9 @@ internal sealed class IngressProxyHost : IAsyncDisposable
                 OwnerReferences = [new() { ApiVersion = "v1", Kind = "Pod", Name = _pod.Name, Uid = _pod.Uid }],
                 Annotations = new Dictionary<string, string>
                 {
-                    [BuiltInIngress.HttpAnnotation] = ports.Http,
-                    [BuiltInIngress.HttpsAnnotation] = ports.Https,
+                    [BuiltInIngress.HttpAnnotation] = report.Http,
+                    [BuiltInIngress.HttpsAnnotation] = report.Https,
+                    [AcmeHost.ChallengesAnnotation] = report.Challenges,
                 }.ToImmutableDictionary(),
             },
             Spec = new() { HolderIdentity = _pod.Uid },
@@ -223,12 +228,15 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             await client.PatchAsync(new(Lease.Resource, BuiltInIngress.Namespace, _pod.Name), null, PatchKind.Apply,
                 JsonBytes.Of(KindJson.ToDocument(lease)),
                 new WriteQuery(BuiltInIngress.Name) { Force = true }, cancellationToken);
-            _reported = ports;
-            _logger.LogInformation("HTTP: {Http}; HTTPS: {Https}", ports.Http, ports.Https);
+            var hasMoved = (report.Http, report.Https) != (_reported?.Http, _reported?.Https);
+            _reported = report;
+            if (hasMoved) _logger.LogInformation("HTTP: {Http}; HTTPS: {Https}", report.Http, report.Https);
         }
         catch (Exception error) when (!cancellationToken.IsCancellationRequested)
         {
             _logger.LogWarning("cannot publish the proxy's addresses: {Reason}; retrying", error.Message);
         }
     }
+
+    private sealed record Report(string Http, string Https, string Challenges);
 }

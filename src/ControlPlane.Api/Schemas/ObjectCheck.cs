@@ -253,6 +253,13 @@ internal sealed class ObjectCheck
         if (Value[field] is JsonObject values) MetadataValidation.ValidateAnnotations(values, PathOf(field), Errors);
     }
 
+    /// <summary>Checks the value of one of this object's annotations, if it is set.</summary>
+    public void Annotation(string key, Func<string, string?> problemOf)
+    {
+        if (Value.TextOrNull("metadata", "annotations", key) is not { } text || problemOf(text) is not { } why) return;
+        ChildOrEmpty("metadata").Invalid(("annotations", key), text, why);
+    }
+
     /// <summary>Reports each field that differs from the stored object's.</summary>
     public void Immutable(JsonNode? stored, params ReadOnlySpan<string> fields)
     {

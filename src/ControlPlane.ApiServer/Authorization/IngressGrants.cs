@@ -31,7 +31,8 @@ internal sealed class IngressGrants(PipelineContext context)
             ("", "configmaps") =>
                 isRead && request.Namespace == ClusterFeature.Key.Namespace && request.Name == ClusterFeature.Key.Name,
             ("coordination.k8s.io", "leases") when isRead => request.Namespace == BuiltInIngress.Namespace,
-            ("", "secrets") => isRead && request.Name is { } name && IsTlsSecret(request.Namespace, name),
+            ("", "secrets") => isRead && request.Name is { } name
+                && (AcmeHost.IsSecret(request.Namespace, name) || IsTlsSecret(request.Namespace, name)),
             ("coordination.k8s.io", "leases") =>
                 request.Verb is "create" or "patch" && BuiltInIngress.IsProxyObject(request.Namespace, request.Name),
             _ => false,

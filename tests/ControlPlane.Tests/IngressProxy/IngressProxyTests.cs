@@ -5,6 +5,7 @@ using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.IngressProxy;
@@ -30,6 +31,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
     public IngressProxyTests() => _http = new(new SocketsHttpHandler
     {
         UseProxy = false,
+        AllowAutoRedirect = false,
         PooledConnectionLifetime = TimeSpan.Zero,
         SslOptions = { RemoteCertificateValidationCallback = (_, server, _, _) => (_subject = server!.Subject) != "" },
     });
@@ -131,6 +133,35 @@ public sealed class IngressProxyTests : IAsyncDisposable
             echo with { Endpoints = [echo.Endpoints[0] with { Conditions = new(false, true, true) }] });
         using var response = await _http.PostAsync($"http://{await ListenAsync()}", new StringContent("order"), Token);
         Assert.Equal("order", await response.Content.ReadAsStringAsync(Token));
+    }
+
+    [Theory]
+    [InlineData("a.test", "/x%2F?q=%26", "http", "308 https://a.test/x%2F?q=%26")]
+    [InlineData("A.test:PORT", "/", "http", "308 https://A.test:8443/")]
+    [InlineData("a.test", "/", "https", "200 pod")]
+    [InlineData("b.test", "/", "http", "200 pod")]
+    [InlineData("a.test", "/.well-known/acme-challenge/token", "http", "200 token.key")]
+    [InlineData("a.test", "/.well-known/acme-challenge/other", "http", "200 pod")]
+    [InlineData("b.test", "/.well-known/acme-challenge/token", "http", "200 pod")]
+    public async Task Only_a_host_with_an_ACME_certificate_is_redirected_and_never_its_challenges(
+        string host, string target, string balancerScheme, string expected)
+    {
+        AcmeHost issued = new("a.test", [], null), waiting = new("b.test", [], null);
+        LoadCertificate("a.test", new(BuiltInIngress.Namespace, issued.SecretName));
+        using var forwarder = new IngressForwarder(TimeProvider.System, NullLogger.Instance)
+        {
+            Acme = new(_certificates, () => 8443, TimeProvider.System),
+            Routes = RoutesTo(await StartPodAsync(context => context.Response.WriteAsync("pod"))),
+            Forwarded = new([IPNetwork.Parse("127.0.0.1/32")]),
+        };
+        forwarder.Acme.SetHosts([issued, waiting]);
+        await using var listener = new IngressListener(forwarder.HandleAsync, null, TimeProvider.System);
+        await listener.ListenAsync("127.0.0.1:0", Token);
+        _http.DefaultRequestHeaders.Host = host.Replace("PORT", $"{listener.Address.Port}");
+        _http.DefaultRequestHeaders.Add("X-Forwarded-Proto", balancerScheme);
+        using var response = await _http.GetAsync($"http://{listener.Address}{target}", Token);
+        var body = await response.Content.ReadAsStringAsync(Token);
+        Assert.Equal(expected, $"{(int)response.StatusCode} {response.Headers.Location?.OriginalString}{body}");
     }
 
     [Fact]
@@ -269,7 +300,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
     private void Route(params EndpointSlice[] pods) =>
         _forwarder.Routes = RoutesTo(pods);
 
-    private void LoadCertificate(string name)
+    private void LoadCertificate(string name, ObjectName? secret = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var certificate = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256)
@@ -278,8 +309,9 @@ public sealed class IngressProxyTests : IAsyncDisposable
         {
             ["tls.crt"] = Encoding.UTF8.GetBytes(certificate.ExportCertificatePem()),
             ["tls.key"] = Encoding.UTF8.GetBytes(key.ExportPkcs8PrivateKeyPem()),
+            [AcmeHost.ChallengeKey] = "token.key"u8.ToArray(),
         };
-        _certificates.Load(new("one", "tls"), new() { Data = data });
+        _certificates.Load(secret ?? new("one", "tls"), new() { Data = data });
     }
 
     private async Task<IPEndPoint> ListenAsync(bool hasTls = false)

@@ -30,6 +30,7 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
 
     internal override void Check(ObjectCheck document)
     {
+        AcmeHost.Validate(document);
         var spec = document.ChildOrEmpty("spec");
         var backend = spec.Child("defaultBackend");
         if (backend is null && spec.Count("rules") == 0)

@@ -1,0 +1,100 @@
+using System.Security.Cryptography;
+using System.Text;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
+
+namespace ControlPlane.Api.Kinds.Ingresses;
+
+/// <summary>
+/// A host that needs a certificate from the ACME CA (ADR 141). The leader and every proxy derive the same hosts.
+/// </summary>
+/// <param name="Ingresses">Those that serve the host. They are in one namespace.</param>
+/// <param name="Problem">Why the host gets no certificate, or null.</param>
+public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses, string? Problem)
+{
+    /// <summary>Annotations of an Ingress.</summary>
+    public const string EnabledAnnotation = "controlplane.dev/acme",
+        RedirectAnnotation = "controlplane.dev/https-redirect", RenewAnnotation = "controlplane.dev/renew-certificate";
+
+    /// <summary>On a proxy's Lease, the key authorizations that it serves, separated by spaces.</summary>
+    public const string ChallengesAnnotation = "controlplane.dev/acme-challenges";
+
+    /// <summary>The key of the host's Secret that holds the key authorization during a challenge.</summary>
+    public const string ChallengeKey = "challenge";
+
+    /// <summary>The limit of one namespace. Each host costs every proxy a watch.</summary>
+    private const int CountMax = 500;
+
+    private const string SecretPrefix = "controlplane-acme-host.";
+    private const int SecretNameLengthMax = 253;
+
+    public string Owner => Ingresses[0].Metadata.Namespace!;
+
+    /// <summary>The Secret in <c>kube-system</c> with the host's certificate and order.</summary>
+    public string SecretName =>
+        SecretPrefix + (SecretPrefix.Length + Name.Length <= SecretNameLengthMax ? Name : Hash(Name));
+
+    public bool IsRedirected => !ValuesOf(RedirectAnnotation).Contains("false");
+
+    /// <summary>Changes when a user requests a renewal. Null if there is no request.</summary>
+    public string? RenewalRequest =>
+        ValuesOf(RenewAnnotation).ToList() is [_, ..] values ? Hash(string.Join('\n', values)) : null;
+
+    public static bool IsSecret(string? @namespace, string name) =>
+        @namespace == BuiltInIngress.Namespace && name.StartsWith(SecretPrefix, StringComparison.Ordinal);
+
+    /// <summary>Returns the served hosts that have no Secret in <c>spec.tls</c> and have not opted out.</summary>
+    public static List<AcmeHost> Select(IngressClaims claims, IEnumerable<Namespace> namespaces)
+    {
+        var domains = namespaces.ToDictionary(one => one.Metadata.Name, one => ListAnnotation.Split(
+            one.Metadata.Annotations?.GetValueOrDefault(Namespace.IngressDomainsAnnotation)));
+        var uses = from ingress in claims.Admitted
+                   let covered = (ingress.Spec.Tls ?? []).Where(tls => tls.SecretName is not null)
+                       .SelectMany(tls => (tls.Hosts ?? []).DefaultIfEmpty("")).ToHashSet()
+                   from host in ingress.Hosts
+                   where host != "" && !IsIn(host, "localhost") && claims.Serves(ingress, host)
+                   group (ingress, HasOwn: covered.Overlaps([host, IngressClaims.WildcardOf(host), ""])) by host;
+        var (hosts, counts) = (new List<AcmeHost>(), new Dictionary<string, int>());
+        foreach (var use in uses.Where(use => !use.Any(one => one.HasOwn)))
+        {
+            var host = new AcmeHost(use.Key, [.. use.Select(one => one.ingress)], null);
+            if (host.ValuesOf(EnabledAnnotation).Contains("false")) continue;
+            var count = counts.GetValueOrDefault(host.Owner);
+            var problem = ProblemOf(host.Name, domains.GetValueOrDefault(host.Owner) ?? [], count);
+            if (problem is null) counts[host.Owner] = count + 1;
+            hosts.Add(host with { Problem = problem });
+        }
+
+        return hosts;
+    }
+
+    internal static void Validate(ObjectCheck ingress)
+    {
+        foreach (var key in (string[])[EnabledAnnotation, RedirectAnnotation])
+        {
+            ingress.Annotation(key, text => text is "true" or "false" ? null : "must be \"true\" or \"false\"");
+        }
+    }
+
+    public static string Hash(string text) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, 16);
+
+    private static string? ProblemOf(string host, string[] domains, int earlierCount)
+    {
+        if (host.StartsWith('*')) return "HTTP-01 cannot validate a wildcard; list the hosts, or set spec.tls";
+        if (domains.Any(domain => domain != "*") && !domains.Any(domain => IsIn(host, domain)))
+        {
+            return "it is outside the namespace's domains; ask an administrator to add it to the annotation "
+                + Namespace.IngressDomainsAnnotation;
+        }
+
+        return earlierCount < CountMax ? null : $"a namespace gets {CountMax} certificates; set spec.tls for others";
+    }
+
+    private static bool IsIn(string host, string domain) =>
+        host == domain || host.EndsWith($".{domain}", StringComparison.Ordinal);
+
+    private IEnumerable<string> ValuesOf(string annotation) =>
+        Ingresses.Select(one => one.Metadata.Annotations?.GetValueOrDefault(annotation)).OfType<string>();
+}
