@@ -38,6 +38,8 @@ internal static class BuiltInControllers
             new NamespaceDeletion(context, "namespace-controller", kinds),
             custom,
             heartbeats,
+            .. options.Nodes.Pings is { } pings
+                ? [new SilenceDetector(context, pings).Controller] : Array.Empty<IController>(),
             new DefinitionDeletion(context, "definition-controller"),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),

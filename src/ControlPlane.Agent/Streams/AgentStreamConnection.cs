@@ -70,7 +70,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 openedAt = _settings.Time.GetTimestamp();
                 foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
                 {
-                    await session.SendAsync(new() { Hello = new(nodes, IsMore: index > 0) }, cancellationToken);
+                    var hello = new AgentHello(nodes, IsMore: index > 0) { HasPing = true };
+                    await session.SendAsync(new() { Hello = hello }, cancellationToken);
                 }
 
                 if (failures > 0)
@@ -154,6 +155,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         private readonly ConcurrentDictionary<int, Request> _requests = new();
         private Task? _heartbeatLoop;
 
+        // Not awaited by the receive loop, because a slow log reader can block sends.
+        private Task _pong = Task.CompletedTask;
+
         public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> heartbeat,
             Action<BeatAnswer> onHeartbeatAck, CancellationToken cancellationToken)
         {
@@ -166,6 +170,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                     _heartbeatLoop ??= heartbeat(this, settings, _ending.Token);
                 }
                 else if (message.Heard is { } ack) onHeartbeatAck(ack);
+                else if (message.Ping is true && _pong.IsCompleted) _pong = SendAsync(message, _ending.Token);
                 else if (message.OpenLog is { } log)
                 {
                     Open(log.Id, "reading the log", open => logs.ServeAsync(
@@ -189,6 +194,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             await _ending.CancelAsync();
             // Ignore heartbeat errors: a broken socket also fails the receive loop, which reports it.
             if (_heartbeatLoop is not null) await _heartbeatLoop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _pong.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var request in _requests.Values) await request.Serving;
             _ending.Dispose();
         }

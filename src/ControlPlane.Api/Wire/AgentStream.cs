@@ -33,6 +33,9 @@ public sealed record AgentStreamMessage
     /// </summary>
     public BeatAnswer? Heard { get; init; }
 
+    /// <summary>A liveness check from the server, which the agent sends back (ADR 140).</summary>
+    public bool? Ping { get; init; }
+
     /// <summary>A request from the server to start streaming a log.</summary>
     public LogRequest? OpenLog { get; init; }
 
@@ -51,7 +54,11 @@ public sealed record AgentStreamMessage
 
 /// <summary>The nodes that an agent manages.</summary>
 /// <param name="IsMore">Whether the nodes extend the previous message's list instead of replacing it.</param>
-public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false);
+public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false)
+{
+    /// <summary>Whether the agent responds to <see cref="AgentStreamMessage.Ping"/>.</summary>
+    public bool HasPing { get; init; }
+}
 
 /// <summary>The server's settings for agents.</summary>
 /// <param name="NodeGraceSeconds">

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 
@@ -14,17 +13,11 @@ internal static class FastRecovery
     /// <param name="pod">The pod after <see cref="SingletonAdmission.Mark"/>.</param>
     public static int TolerationSeconds(JsonObject pod, NodeLossTimes times)
     {
-        if (!times.AllowsFastRecovery || !IsStateless(pod)) return times.UnreachableTolerationSeconds;
+        if (!times.AllowsFastRecovery || !Singletons.IsStateless(pod)) return times.UnreachableTolerationSeconds;
 
         // In a partition, the nodes time out up to one heartbeat interval apart. The pods of the first must stay until
         // the last has timed out, or they would be evicted before the partition is detected.
         var heartbeatSeconds = times.GracePeriod.TotalSeconds / 4;
         return (int)Math.Min(heartbeatSeconds + MarginSeconds, times.UnreachableTolerationSeconds);
     }
-
-    // The old pod may still be running, and its data stays on its node.
-    private static bool IsStateless(JsonObject pod) =>
-        !Singletons.MustNotRunTwice(pod)
-        && pod.Items("spec", "volumes").All(volume => volume.All(source => source.Key
-            is "name" or "emptyDir" or "configMap" or "secret" or "downwardAPI" or "projected" or "image"));
 }

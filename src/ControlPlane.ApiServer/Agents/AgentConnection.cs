@@ -21,9 +21,26 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     private readonly ConcurrentDictionary<int, AgentResponse> _responses = new();
     private readonly MessageSocket _socket = new(socket, MessageBytesMax);
     private int _lastId;
+    private volatile PingResult _pingResult;
+    private volatile bool _isHandling;
+    private Task _ping = Task.CompletedTask;
 
     /// <summary>The nodes that the agent has announced. Only the reading task uses this.</summary>
     public HashSet<string> Nodes { get; } = [];
+
+    /// <summary>A slow log reader can block this side of the stream, which is not the agent's silence.</summary>
+    public PingResult PingResult => _isHandling ? PingResult.Unknown : _pingResult;
+
+    /// <summary>Any message counts as the response. A full send buffer queues no more pings.</summary>
+    public void Ping()
+    {
+        _pingResult = PingResult.Pending;
+        if (_ping.IsCompleted) _ping = SendPingAsync();
+
+        // A broken socket also fails the reading task.
+        async Task SendPingAsync() => await SendAsync(new() { Ping = true }, CancellationToken.None)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
     /// <summary>Reads messages until the agent disconnects or the server stops.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -33,6 +50,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             await SendAsync(new AgentStreamMessage { Settings = connections.Settings }, cancellationToken);
             while (await _socket.ReceiveAsync(cancellationToken) is var (type, bytes))
             {
+                (_isHandling, _pingResult) = (type != WebSocketMessageType.Text, PingResult.Responded);
                 if (type == WebSocketMessageType.Text)
                 {
                     await HandleAsync(
@@ -40,6 +58,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
                         cancellationToken);
                 }
                 else await HandleBytesAsync(bytes, cancellationToken);
+                _isHandling = false;
             }
         }
         finally
@@ -118,6 +137,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         {
             RequireOwn(hello.Nodes);
             connections.Register(this, hello.Nodes, hello.IsMore);
+            if (hello.HasPing) connections.Pings.Register(this);
         }
 
         if (message?.End is { } end && _responses.TryRemove(end.Id, out var log))

@@ -18,6 +18,8 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     private readonly ConcurrentDictionary<string, AgentConnection> _byNode = new(StringComparer.Ordinal);
     private TaskCompletionSource _changed = NewSource();
 
+    public AgentPings Pings { get; } = new(time);
+
     public int NodeCount => _byNode.Count;
 
     /// <summary>Registers the nodes of an agent's hello message. The most recent connection wins.</summary>
@@ -37,6 +39,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
 
     public void Remove(AgentConnection connection)
     {
+        Pings.Remove(connection);
         foreach (var node in connection.Nodes) _byNode.TryRemove(new(node, connection));
     }
 

@@ -6,6 +6,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Auditing;
@@ -89,6 +90,8 @@ public sealed class ApiServerHost : IAsyncDisposable
 
     /// <summary>See <see cref="ApiServerOptions.Audit"/>.</summary>
     public AuditLog? Audit => _pipeline.Audit;
+
+    public required IAgentPings Pings { get; init; }
 
     public TokenIssuer Tokens { get; }
 
@@ -205,6 +208,7 @@ public sealed class ApiServerHost : IAsyncDisposable
                 app, pipeline, tasks, bootstrap, logs, sessions, identities, aggregator, addresses, images)
             {
                 Metrics = metrics,
+                Pings = connections.Pings,
                 UsageHistory = new UsageHistoryReader(pipeline, connections),
             };
         }

@@ -122,15 +122,15 @@ internal static class NodeLifecycle
         }
     }
 
-    // Services must stop routing to pods on an unreachable node.
-    private static void MarkNotReady(Plan plan, Pod pod, DateTimeOffset now)
+    /// <summary>Makes Services stop routing to a pod on an unreachable node.</summary>
+    public static void MarkNotReady(Plan plan, Pod pod, DateTimeOffset now)
     {
         var ready = pod.Status.Conditions.Find("Ready")! with { Status = "False", LastTransitionTime = now };
         plan.SetStatus(pod, pod with { Status = pod.Status with { Conditions = pod.Status.Conditions.Set(ready) } });
         plan.Event(pod, "Warning", "NodeNotReady", "Node is not ready");
     }
 
-    private static void Taint(Plan plan, Node node, ImmutableArray<Taint> taints)
+    public static void Taint(Plan plan, Node node, ImmutableArray<Taint> taints)
     {
         if (taints.SequenceEqual(node.Spec.Taints)) return;
         var tainted = JsonSerializer.SerializeToNode(

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Controllers.Nodes;
 
@@ -22,6 +23,9 @@ public sealed record NodeOptions
     /// The source of agent heartbeats. If null, only Lease renewals and status updates prove liveness.
     /// </summary>
     public HeartbeatListener? Heartbeats { get; init; }
+
+    /// <summary>This server's streams to the agents. If null, no pod is replaced before its eviction.</summary>
+    public IAgentPings? Pings { get; init; }
 
     /// <summary>
     /// The cluster-wide limit on Lease renewals per second. Heartbeats replace the rest. If it is too high, renewals

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Client;
+using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Ownership;
 using ControlPlane.Controllers.Pods;
 
@@ -23,7 +24,8 @@ internal sealed class ReplicaManager(Plan plan, World world)
         var isTerminating = owner.Metadata.IsBeingDeleted;
         var pods = ControllerRefs.Claim<TOwner, Pod>(
             plan, world, owner, spec.Selector, !isTerminating, pod => !pod.IsFinished);
-        var active = pods.Where(pod => pod.IsAlive).ToList();
+        var active = pods
+            .Where(pod => pod.IsAlive && !EarlyReplacement.IsPresumedLost(pod, spec.Template.Spec, world)).ToList();
         var failure = isTerminating ? null : ManageReplicas(owner, spec, active);
         return status with
         {

@@ -1,13 +1,16 @@
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Controllers.Nodes;
 
 namespace ControlPlane.Controllers.ReplicaSets;
 
 /// <summary>Maintains <c>spec.replicas</c> pods for each ReplicaSet.</summary>
 public sealed class ReplicaSetReconciler : IReconciler<ReplicaSet>
 {
-    public static Interest Interest => Interest.For<ReplicaSet>().Owns<Pod>().Watches<Pod>(Adopters);
+    public static Interest Interest => Interest.For<ReplicaSet>().Owns<Pod>().Watches<Pod>(Adopters)
+        .Watches<Node>(EarlyReplacement.OwnersOn<ReplicaSet>);
 
     public Plan Reconcile(ReplicaSet resource, World world)
     {

@@ -1,6 +1,8 @@
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicationControllers;
+using ControlPlane.Controllers.Nodes;
 
 namespace ControlPlane.Controllers.ReplicaSets;
 
@@ -11,7 +13,8 @@ public sealed class ReplicationControllerReconciler : IReconciler<ReplicationCon
 {
     public static string Name => "replication-controller";
 
-    public static Interest Interest => Interest.For<ReplicationController>().Owns<Pod>().Watches<Pod>(Adopters);
+    public static Interest Interest => Interest.For<ReplicationController>().Owns<Pod>().Watches<Pod>(Adopters)
+        .Watches<Node>(EarlyReplacement.OwnersOn<ReplicationController>);
 
     public Plan Reconcile(ReplicationController resource, World world)
     {

@@ -47,7 +47,7 @@ internal sealed class ServerHost : IAsyncDisposable
         PluginHost NewPluginHost(ControllerContext context) => new(context, new(
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
             path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
-        var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
+        var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         if (settings.Backups is { } backups && opened.Member is { } member)
@@ -73,6 +73,8 @@ internal sealed class ServerHost : IAsyncDisposable
         _tasks = new(log, TimeProvider.System);
         _tasks.Run("idle-gc", IdleGc.RunAsync);
         _tasks.Run("heap-gc", stopping => HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, stopping));
+        _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
+            api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
         _tasks.RunCritical("leader", new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync);
         new CertificateRenewal(identity, TimeProvider.System, log).Start(_tasks);
         new KeySync(settings.Name, identity, opened.Store).Start(_tasks);

@@ -1,6 +1,5 @@
 using System.Net;
 using ControlPlane.Api.Documents;
-using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 
@@ -36,7 +35,7 @@ public sealed class AcmeTests(ITestOutputHelper output)
 
             // The next leader renews on schedule, and the CA now validates at the other proxy.
             await ca.SetDnsAsync("add-a", "shop.test", pool.AddressOf(2));
-            pool.Servers[await LeaderAsync(pool)].KillHard();
+            pool.Servers[await pool.LeaderAsync()].KillHard();
             await NewSerialAsync("shop.test", first);
 
             await ca.SetDnsAsync("clear-servfail", "late.test");
@@ -56,14 +55,6 @@ public sealed class AcmeTests(ITestOutputHelper output)
         async Task<string?> NewSerialAsync(string host, string? old) => (await Eventually.BecomesAsync(
             () => Task.WhenAll(ca.SerialAsync(Proxy(1, 443), host), ca.SerialAsync(Proxy(2, 443), host)),
             both => both[0] is { } serial && serial != old && serial == both[1], JsonCluster.Timeout))[0];
-    }
-
-    private static async Task<string> LeaderAsync(MachinePool pool)
-    {
-        var members = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, pool.Scratch.DirectoryPath, null,
-            ["member", "list", "--kubeconfig", pool.KubeConfig], JsonCluster.Timeout);
-        return members.Output.Split('\n').Single(line => line.Contains("leader")).Split(' ')
-            .First(pool.Servers.ContainsKey);
     }
 
     private static async Task<string> GetAsync(IPEndPoint proxy, string host)

@@ -25,9 +25,9 @@ public sealed class FastRecoveryTests(ITestOutputHelper output)
         var first = await RunningPodAsync(exceptOn: "");
         Assert.Equal([300, 15], TolerationsOf(first));
 
-        // The switch affects only the pods that are created afterward.
-        await cluster.PatchAsync(
-            "/api/v1/namespaces/kube-system/configmaps/controlplane-features", "data: {fast-recovery: 'false'}");
+        // The first switch affects only the pods that are created afterward.
+        await cluster.PatchAsync("/api/v1/namespaces/kube-system/configmaps/controlplane-features",
+            "data: {fast-recovery: 'false', early-replacement: 'false'}");
         pool.CutPower(first.Text("spec", "nodeName"));
         var clock = Stopwatch.StartNew();
         var second = await RunningPodAsync(exceptOn: first.Text("spec", "nodeName"));

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Agent.Images;
@@ -35,6 +36,8 @@ internal sealed class MachinePool : IAsyncDisposable
 
     /// <summary>The servers by name: <c>s</c>, <c>s2</c>, <c>s3</c> and so on.</summary>
     public Dictionary<string, BinaryProcess> Servers { get; } = [];
+
+    public Dictionary<string, int> ApiPorts { get; } = [];
 
     public BinaryProcess Server => _servers.OfType<BinaryProcess>().Single();
 
@@ -83,6 +86,16 @@ internal sealed class MachinePool : IAsyncDisposable
 
     public void CutPower(string machine) => _machines[machine].KillTree();
 
+    /// <summary>Unplugs or plugs in a machine at the switch.</summary>
+    public Task SetLinkAsync(string machine, bool isUp) =>
+        ShellAsync($"ip link set {Switch}-{machine.Split('-')[1]} {(isUp ? "up" : "down")}");
+
+    public async Task<string> LeaderAsync()
+    {
+        var list = await RunAsync(BinaryProcess.BinaryPath, ["member", "list", "-o=json", "--kubeconfig", KubeConfig]);
+        return JsonNode.Parse(list.Output).Items("members").Single(one => one.Text("role") == "leader").Text("name");
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (var machine in _machines.Values)
@@ -112,6 +125,7 @@ internal sealed class MachinePool : IAsyncDisposable
         var cluster = string.Join(',', members.Select(member => $"s{member.Suffix}={member.Peer}"));
         foreach (var (suffix, api, peer) in members)
         {
+            ApiPorts[$"s{suffix}"] = IPEndPoint.Parse(api).Port;
             var command = $"server --name s{suffix} --data server{suffix} --listen {api} --peer-listen {peer} "
                 + $"--initial-cluster {cluster}{(suffix == "" ? " --initial-cluster-state new" : "")} "
                 + $"--node-monitor-grace-period {NodeGracePeriod}{ServerFlags}";

@@ -49,6 +49,7 @@ internal sealed class ControlWorld
     private readonly List<SimulatedHost> _machines = [];
     private readonly Queue<string> _log = new();
     private readonly bool _keepsLog;
+    private readonly SilenceFaults? _silence;
     private Leader? _leader;
     private Task _prepared = Task.CompletedTask;
     private Task _worked = Task.CompletedTask;
@@ -76,6 +77,9 @@ internal sealed class ControlWorld
         {
             _machines.Add(new SimulatedHost(number, directories[number], _api, _time, _random, _nodeLoss, Log));
         }
+
+        // Pings wake the leader every second, which would slow down all seeds.
+        if (seed % 5 == 1) _silence = new(_api, _machines, _time, _random);
     }
 
     public ControlPlan Plan { get; }
@@ -124,10 +128,15 @@ internal sealed class ControlWorld
         _crash = Task.Run(() =>
         {
             Log("the leader crashes between two steps");
-            _leader.Crash();
-            Lead();
+            Elect();
         });
         return true;
+    }
+
+    private void Elect()
+    {
+        _leader!.Crash();
+        Lead();
     }
 
     private void Start()
@@ -150,6 +159,7 @@ internal sealed class ControlWorld
             }
 
             _faults = InjectFaultsAsync();
+            if (_silence is not null) _faults = Task.WhenAll(_faults, _silence.FollowAsync(_faults));
             if (!Plan.HasFramework) return;
             var batch = """{"metadata":{"name":"batch","labels":{"controlplane.dev/queue":"batch"}}}"""u8.ToArray();
             await _api.CreateAsync(Queue.Resource, null, batch, new(), default);
@@ -198,7 +208,7 @@ internal sealed class ControlWorld
     private void Lead()
     {
         _leader = new Leader(_api, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError),
-            servesMesos: Plan.HasFramework);
+            servesMesos: Plan.HasFramework, pings: _silence?.OfLeader);
         Degrade(_leader.Line);
         Log("another server leads");
     }
@@ -239,6 +249,12 @@ internal sealed class ControlWorld
 
     private async Task FailAsync()
     {
+        if (_silence is not null && _random.NextBool(0.5))
+        {
+            await _silence.InjectAsync(Elect, Log);
+            return;
+        }
+
         var machine = _random.Pick(_machines);
         switch (_random.Below(Plan.HasClockJumps ? 8 : 7))
         {

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Controllers.Nodes;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.Simulation.ControlPlanes;
@@ -35,6 +36,7 @@ internal static class ConvergenceCheck
             return $"{nodes.Count(node => node.IsReady)} of {nodeCount} nodes are ready";
         }
 
+        if (nodes.Exists(node => EarlyReplacement.SilenceOf(node) is not null)) return "a node is still silent";
         if (All<Framework>(view).Count + All<Offer>(view).Count > 0) return "a framework or an offer is left";
         if (owned.FirstOrDefault(metadata => metadata.ControllerRef is { } owner
             && !owners.Contains(owner.Uid)) is { } orphan)

@@ -16,12 +16,12 @@ internal sealed class Leader
 
     public Leader(
         IResourceClient api, SimulatedTime time, SeededRandom random, NodeLossTimes nodeLoss,
-        ILogger logger, int latencyMillisecondsMax = 2, bool servesMesos = false)
+        ILogger logger, int latencyMillisecondsMax = 2, bool servesMesos = false, SimulatedPings? pings = null)
     {
         Line = new FaultyApiClient(api, time, random) { LatencyMillisecondsMax = latencyMillisecondsMax };
         var options = new ControllerOptions
         {
-            Nodes = NodeOptions.Of(nodeLoss),
+            Nodes = NodeOptions.Of(nodeLoss) with { Pings = pings },
             Random = new Random((int)(random.Next() >> 33)),
         };
         List<Func<ControllerContext, IController>> others = [static context => new SchedulingLoop(context)];

@@ -19,6 +19,8 @@ internal sealed class SimulatedHost(
 
     public FaultyApiClient? Line { get; private set; }
 
+    public string NodeName { get; } = $"m{number}-00000";
+
     public void Start()
     {
         if (_agent is not null) return;

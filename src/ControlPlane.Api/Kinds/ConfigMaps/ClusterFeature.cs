@@ -22,6 +22,9 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature FastRecovery { get; } =
         new("fast-recovery", "Replace the stateless pods of a failed node within 60 seconds");
 
+    public static ClusterFeature EarlyReplacement { get; } =
+        new("early-replacement", "Start replacements for the stateless pods of a node that is silent for seconds");
+
     public static ClusterFeature TenantIsolation { get; } =
         new("tenant-isolation", "Keep one namespace from taking shared rules, ports, hosts or guaranteed capacity");
 
@@ -41,7 +44,7 @@ public sealed record ClusterFeature(string Name, string Description)
     public static IReadOnlyList<ClusterFeature> All { get; } =
     [
         Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts,
-        Reclaim, VersionLevel4,
+        Reclaim, EarlyReplacement, VersionLevel4,
     ];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>

@@ -27,6 +27,11 @@ public static class Singletons
         pod.Items("metadata", "ownerReferences").FirstOrDefault(owner => owner.Flag("controller") == true).Text("kind"),
         pod.Text("metadata", "annotations", Annotation));
 
+    /// <summary>Returns whether a pod may run twice, and has no volume that could hold lasting data.</summary>
+    public static bool IsStateless(JsonObject pod) => !MustNotRunTwice(pod)
+        && pod.Items("spec", "volumes").All(volume => volume.Any(source => source.Key
+            is "emptyDir" or "configMap" or "secret" or "downwardAPI" or "projected" or "image"));
+
     private static bool MustNotRunTwice(string? controllerKind, string? annotation) =>
         annotation == "true" || controllerKind is not ("ReplicaSet" or "ReplicationController" or "DaemonSet");
 }

@@ -1,0 +1,96 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.Conformance.Machines;
+
+public sealed class EarlyReplacementTests(ITestOutputHelper output)
+{
+    private const string Pods = "/api/v1/namespaces/default/pods";
+    private const string Suspects =
+        "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/controlplane-silent-nodes";
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task Pods_are_replaced_within_15_seconds_of_each_cut_link_unless_a_server_reaches_their_node()
+    {
+        await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "40s" };
+        await pool.StartAsync("usual", "usual");
+        using var cluster = new JsonCluster(pool.KubeConfig);
+        await DeployAsync(cluster, "web", "RollingUpdate");
+        await DeployAsync(cluster, "single", "Recreate");
+        var service = await cluster.CreateAsync("/api/v1/namespaces/default/services",
+            "{metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}");
+        var singles = NamesOf(await UntilAsync("single", AreTwoReady));
+        Assert.Equal(2, (await UntilAsync("web", AreTwoReady)).Select(NodeOf).Distinct().Count());
+
+        for (var round = 0; round < 2; round++)
+        {
+            var originals = await UntilAsync("web", AreTwoReady);
+            var lost = NodeOf(originals[0]);
+            var other = lost == "machine-1" ? "machine-2" : "machine-1";
+            await pool.SetLinkAsync(lost, isUp: false);
+            var clock = Stopwatch.StartNew();
+            var pods = await UntilAsync("web", all => all.Count(pod => IsReady(pod) && NodeOf(pod) == other) == 2);
+            var elapsed = clock.Elapsed.TotalSeconds;
+            var responses = await pool.OnAsync(other, "for i in $(seq 20); do "
+                + $"curl -s -m 5 --noproxy '*' {service.Text("spec", "clusterIP")} || break; done");
+            output.WriteLine($"all replicas were ready after {elapsed:0.0} s");
+            Assert.InRange(elapsed, 3, 15);
+            Assert.Equal(string.Concat(Enumerable.Repeat("version 1\n", 20)).Trim(), responses.Trim());
+            Assert.Subset(NamesOf(pods), NamesOf(originals));
+            await pool.SetLinkAsync(lost, isUp: true);
+            await cluster.UntilAsync($"/api/v1/nodes/{lost}", node => node.Count("spec", "taints") == 0);
+        }
+
+        var settled = await UntilAsync("web", AreTwoReady);
+        var port = pool.ApiPorts[await pool.LeaderAsync()];
+
+        // A renewal through another server would clear the node before it is listed. The next one is 10 s away.
+        var lease = $"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{NodeOf(settled[0])}";
+        var renewed = (await cluster.FindAsync(lease)).Text("spec", "renewTime");
+        await cluster.UntilAsync(lease, now => now.Text("spec", "renewTime") != renewed);
+        var before = Annotation(await cluster.FindAsync(Suspects), "reachable");
+        await pool.OnAsync(NodeOf(settled[0]), $"iptables -I INPUT -p tcp --sport {port} -j DROP");
+        await cluster.UntilAsync(Suspects, list => Annotation(list, "reachable") != before);
+        await cluster.UntilAsync(Suspects, list => !Annotation(list, "suspects").Contains("machine"));
+        Assert.Equal(0, (await cluster.FindAsync($"/api/v1/nodes/{NodeOf(settled[0])}")).Count("spec", "taints"));
+        Assert.Equal(NamesOf(settled), NamesOf(await UntilAsync("web", _ => true)));
+        Assert.Equal(singles, NamesOf(await UntilAsync("single", _ => true)));
+
+        async Task<List<JsonObject>> UntilAsync(string app, Func<List<JsonObject>, bool> wanted) =>
+            [.. (await cluster.UntilAsync($"{Pods}?labelSelector=app={app}", all => wanted([.. all.Items("items")])))
+                .Items("items")];
+    }
+
+    private static Task DeployAsync(JsonCluster cluster, string name, string strategy) =>
+        cluster.CreateAsync("/apis/apps/v1/namespaces/default/deployments", $$"""
+            metadata: {name: {{name}} }
+            spec:
+              replicas: 2
+              strategy: {type: {{strategy}} }
+              selector: {matchLabels: {app: {{name}} } }
+              template:
+                metadata: {labels: {app: {{name}} } }
+                spec:
+                  topologySpreadConstraints:
+                  - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule,
+                    nodeTaintsPolicy: Honor, labelSelector: {matchLabels: {app: {{name}} } } }
+                  containers:
+                  - name: web
+                    image: nginx
+                    readinessProbe: {httpGet: {port: 80}, periodSeconds: 1, timeoutSeconds: 10}
+            """);
+
+    private static string Annotation(JsonObject? lease, string name) =>
+        lease.Text("metadata", "annotations", $"controlplane.dev/{name}");
+
+    private static bool AreTwoReady(List<JsonObject> pods) => pods.Count == 2 && pods.TrueForAll(IsReady);
+
+    private static bool IsReady(JsonObject pod) =>
+        pod.Items("status", "conditions").Any(one => one.Text("type") == "Ready" && one.Text("status") == "True");
+
+    private static string NodeOf(JsonObject pod) => pod.Text("spec", "nodeName");
+
+    private static HashSet<string> NamesOf(List<JsonObject> pods) => [.. pods
+        .Where(pod => pod.At("metadata", "deletionTimestamp") is null).Select(pod => pod.Text("metadata", "name"))];
+}
