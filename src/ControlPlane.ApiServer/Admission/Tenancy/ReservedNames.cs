@@ -86,6 +86,8 @@ internal static class ReservedNames
         new(Secret.Resource, "plugin-key.*", "the key of a plug-in's call results", ReservedFor.Creator),
         new(Lease.Resource, "mesos-leader", "the address to which Mesos frameworks are redirected"),
         new(Lease.Resource, "ingress-claims.*", "the hosts that a namespace serves"),
+        new(Secret.Resource, "controlplane-acme-*", "the keys and orders of ACME"),
+        new(Lease.Resource, "controlplane-silent-nodes", "the nodes that the leader cannot reach"),
     ];
 
     /// <summary>Returns the record that a request's object is, before or after the write, or null.</summary>
