@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Acme;
+using ControlPlane.Controllers.Apps;
 using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Events;
@@ -41,6 +42,7 @@ internal static class BuiltInControllers
             .. options.Nodes.Pings is { } pings
                 ? [new SilenceDetector(context, pings).Controller] : Array.Empty<IController>(),
             new DefinitionDeletion(context, "definition-controller"),
+            new ReleaseController(context),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),
             IngressController.Create(context),

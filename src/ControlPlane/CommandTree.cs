@@ -40,6 +40,7 @@ internal static class CommandTree
         root.Add(server);
         root.Add(agent);
         root.Add(DeployCommand.Create(terminal));
+        root.Add(AppCommand.Create(terminal));
         root.Add(BackupCommand.Create(terminal));
         root.Add(ImageCommand.Create(terminal));
         root.Add(InstallCommand.Create(terminal, server, agent));

@@ -12,19 +12,18 @@ public sealed class DirectoryLayer
     // Readable by all, because the base image may run as any user.
     private const UnixFileMode Readable = (UnixFileMode)0b110_100_100, Executable = (UnixFileMode)0b111_101_101;
 
-    /// <param name="paths">Relative to <paramref name="directory"/>, each after its parent.</param>
+    /// <param name="owner">The UID of all entries.</param>
     /// <param name="output">An empty file, which must stay open while the layer is in use.</param>
     internal DirectoryLayer(
-        string directory, IEnumerable<string> paths, FileStream output, CancellationToken cancellationToken)
+        IEnumerable<GnuTarEntry> entries, int owner, FileStream output, CancellationToken cancellationToken)
     {
         // The GNU format, because .NET writes its process ID into PAX headers.
         using (var tar = new TarWriter(new GZipStream(output, CompressionLevel.Optimal, leaveOpen: true)))
         {
-            tar.WriteEntry(NewEntry(TarEntryType.Directory, ""));
-            foreach (var path in paths)
+            foreach (var entry in entries.Prepend(NewEntry(TarEntryType.Directory, "")))
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                if (EntryOf(new(Path.Combine(directory, path)), path) is not { } entry) continue;
+                entry.Uid = owner;
                 using (entry.DataStream) tar.WriteEntry(entry);
                 if (entry.EntryType != TarEntryType.Directory) FileCount++;
             }
@@ -45,6 +44,44 @@ public sealed class DirectoryLayer
     internal BlobSource Blob { get; }
 
     internal ContentDigest DiffId { get; }
+
+    /// <summary>Opens the uncompressed archive.</summary>
+    public async Task<Stream> OpenTarAsync(CancellationToken cancellationToken) =>
+        Decompression.Open(await Blob.OpenAsync(cancellationToken));
+
+    internal static IEnumerable<GnuTarEntry> EntriesOf(string directory, IEnumerable<string> paths) =>
+        paths.Select(path => EntryOf(new(Path.Combine(directory, path)), path)).OfType<GnuTarEntry>();
+
+    /// <summary>Converts the seekable output of <c>tar c .</c>. Nothing is extracted on this host.</summary>
+    internal static IEnumerable<GnuTarEntry> EntriesOf(Stream archive)
+    {
+        using var reader = new TarReader(archive, leaveOpen: true);
+        while (reader.GetNextEntry() is { } source)
+        {
+            var type = source.EntryType == TarEntryType.V7RegularFile ? TarEntryType.RegularFile : source.EntryType;
+            if (source.Name is "." or "./" || type is not (TarEntryType.RegularFile or TarEntryType.Directory
+                or TarEntryType.SymbolicLink or TarEntryType.HardLink))
+            {
+                continue;
+            }
+
+            var entry = NewEntry(type, Relative(source.Name));
+            if (type == TarEntryType.SymbolicLink) entry.LinkName = source.LinkName;
+            if (type == TarEntryType.HardLink) entry.LinkName = $"{Root}/{Relative(source.LinkName)}";
+            if (type == TarEntryType.RegularFile) entry.DataStream = source.DataStream;
+            if (type is TarEntryType.RegularFile or TarEntryType.HardLink)
+            {
+                entry.Mode = source.Mode.HasFlag(UnixFileMode.UserExecute) ? Executable : Readable;
+                entry.ModificationTime = source.ModificationTime;
+            }
+
+            yield return entry;
+        }
+
+        static string Relative(string name) => name.Split('/') is [".", _, ..] parts
+            && !parts.Any(part => part == ".." || part.StartsWith(".wh.", StringComparison.Ordinal)) ? name[2..]
+            : throw new InvalidDataException("a name is outside the directory or starts with .wh.");
+    }
 
     // Returns null for sockets, pipes and devices.
     private static GnuTarEntry? EntryOf(FileInfo file, string path)

@@ -35,6 +35,9 @@ public sealed class ImagePublisher : IDisposable
         }
     }
 
+    /// <summary>The UID that owns the files of the layers that are packed next.</summary>
+    public int Owner { get; set; }
+
     /// <summary>The platform to select from an index.</summary>
     internal ImagePlatform Target { get; init; } = ImagePlatform.OfHost;
 
@@ -86,7 +89,17 @@ public sealed class ImagePublisher : IDisposable
 
     /// <param name="paths">Relative to <paramref name="directory"/>, each after its parent.</param>
     public DirectoryLayer Pack(string directory, IEnumerable<string> paths, CancellationToken cancellationToken) =>
-        new(directory, paths, Own(NewFile()), cancellationToken);
+        new(DirectoryLayer.EntriesOf(directory, paths), Owner, Own(NewFile()), cancellationToken);
+
+    /// <param name="build">Writes a directory as a tar archive.</param>
+    public Task<DirectoryLayer> PackAsync(Func<Stream, Task> build, CancellationToken cancellationToken) =>
+        ExplainAsync("cannot read the build's result", async () =>
+        {
+            await using var archive = NewFile();
+            await build(archive);
+            archive.Position = 0;
+            return new DirectoryLayer(DirectoryLayer.EntriesOf(archive), Owner, Own(NewFile()), cancellationToken);
+        });
 
     /// <summary>Pushes the blobs that the registry lacks, and then the manifest.</summary>
     /// <returns>The number of bytes uploaded.</returns>

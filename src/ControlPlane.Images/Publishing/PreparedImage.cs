@@ -40,18 +40,34 @@ public sealed class PreparedImage
 
     public ContentDigest Digest => ContentDigest.Of(Manifest);
 
+    /// <summary>The user's name or UID, without the group. Empty if the image sets none.</summary>
+    public string User => (ImageConfig.Parse(_config).Program.User ?? "").Split(':')[0];
+
     internal byte[] Manifest { get; }
 
     internal ImmutableArray<BlobSource> Blobs { get; }
 
     /// <summary>Returns this image with a layer on top, whose directory becomes the working directory.</summary>
-    public PreparedImage With(DirectoryLayer layer)
+    /// <param name="isHome">Whether it also becomes <c>$HOME</c>, with its programs on <c>$PATH</c>.</param>
+    public PreparedImage With(DirectoryLayer layer, bool isHome = false)
     {
         var config = JsonNode.Parse(_config, new() { PropertyNameCaseInsensitive = true })!.AsObject();
         var root = config.ObjectOrNew("rootfs");
         root["type"] = "layers";
         root.SetTexts("diff_ids", [.. root.Texts("diff_ids"), layer.DiffId.ToString()]);
         config.ObjectOrNew("config")["WorkingDir"] = $"/{DirectoryLayer.Root}";
+        if (isHome)
+        {
+            var variables = ImageConfig.Parse(_config).Program.Variables;
+            var path = variables.LastOrDefault(one => one.Split('=') is ["PATH", _, ..])?["PATH=".Length..]
+                ?? "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+            config.ObjectOrNew("config").SetTexts("Env", [
+                .. variables.Where(one => one.Split('=')[0] is not ("PATH" or "HOME")),
+                "HOME=/app",
+                $"PATH=/app/.local/bin:/app/node_modules/.bin:{path}",
+            ]);
+        }
+
         if (config["history"] is JsonArray { Count: > 0 } history)
         {
             history.Add((JsonNode)new JsonObject { ["created_by"] = "controlplane deploy" });

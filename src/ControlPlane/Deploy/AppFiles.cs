@@ -1,3 +1,5 @@
+using ControlPlane.Server.Apps;
+
 namespace ControlPlane.Deploy;
 
 /// <summary>Selects the files of an app's directory that go into its image.</summary>

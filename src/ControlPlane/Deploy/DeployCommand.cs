@@ -14,15 +14,12 @@ using ControlPlane.Commands;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
+using ControlPlane.Server.Apps;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Deploy;
 
 /// <summary><c>controlplane deploy</c>: runs a directory as an app, and prints its URL.</summary>
-/// <remarks>
-/// It writes ordinary objects with the user's permissions, and sets defaults only on creation. An App kind with a
-/// controller would undo <c>kubectl scale</c>, <c>edit</c> and <c>rollout undo</c>.
-/// </remarks>
 internal sealed partial class DeployCommand(Terminal terminal)
 {
     private const int DefaultPort = 8080;
@@ -51,7 +48,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
         "Mirrors and plain HTTP addresses of registries, as for `agent`");
 
     private readonly DurationOption _timeout =
-        new("--timeout", "Time limit for the release and for each rollout", "5m");
+        new("--timeout", "Time limit for the build, the release process and each rollout", "5m");
 
     private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Print the objects and change nothing" };
 
@@ -65,7 +62,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
     private CommandWithExamples Build()
     {
         var command = new CommandWithExamples("deploy",
-            "Run a directory with a Procfile on a base image, and print its URL. There are no buildpacks.", """
+            "Build and release a directory with a Procfile, and print its URL.", """
             controlplane deploy --command 'python3 -m http.server $PORT'     # serve this directory
             controlplane deploy --from node:22-slim --host shop.example.com
             controlplane deploy --dry-run -o yaml
@@ -93,17 +90,26 @@ internal sealed partial class DeployCommand(Terminal terminal)
 
     private async Task RunAsync(ParseResult parsed, ClusterOptions options, string directory, CancellationToken stop)
     {
-        var (processes, name) = (ReadProcesses(parsed, directory), NameOf(parsed, directory));
+        var processes = ReadProcesses(parsed, directory);
+        var name = AppSession.NameOf(parsed.GetValue(_name), directory, _name.Name);
+        var (settings, isDryRun) = (AppSettings.Read(directory, processes.Keys), parsed.GetValue(_dryRun));
         var timeout = _timeout.Get(parsed);
         if (timeout <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
         using var cluster = options.Connect(parsed, terminal);
-        var previous = (await cluster.Client.ListAsync(
-            Deployment.Resource, new(cluster.Namespace, $"{AppVersion.AppLabel}={name}"), stop)).Items;
-        var flags = FlagsOf(parsed, previous);
+        var store = new AppStore(cluster.Client, cluster.Namespace, name);
+        var previous = await store.ListAsync(Deployment.Resource, stop);
+        var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+        var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
+        var files = AppFiles.List(directory, stop);
+        var recipe = isAdopted && !settings.Document.ContainsKey("build") ? null : BuildRecipe.Detect(files);
+        var build = settings.Document.TextOrNull("build", "command") ?? recipe?.Command ?? "";
+        var declared = settings.Document.TextOrNull("from");
+        if (declared is not null && IsArchive(declared)) declared = Path.GetFullPath(declared, directory);
+        var flags = FlagsOf(parsed, parsed.GetValue(_from) ?? declared, current, previous, cluster.Namespace);
         string? ValueOf(Option option) => flags.GetValueOrDefault(AnnotationOf(option));
 
         var port = await PortAsync(ValueOf(_port), cluster, stop);
-        var from = flags[AnnotationOf(_from)] = ValueOf(_from) ?? DefaultBaseOf(processes);
+        var from = flags[AnnotationOf(_from)] = ValueOf(_from) ?? recipe?.BaseImage ?? DefaultBaseOf(processes);
         var registry = parsed.GetValue(_registry)?.TrimEnd('/') ?? $"{ImageTag.RegistryHost}/{cluster.Namespace}";
         var target = ImagePushCommand.ParseName(_registry.Name, $"{registry}/{name}");
         if (target.Registry == ImageReference.DockerHub && !registry.Contains(ImageReference.DockerHub))
@@ -112,53 +118,77 @@ internal sealed partial class DeployCommand(Terminal terminal)
         }
 
         using var publisher = await ImagePushCommand.NewPublisherAsync(cluster, MirrorsOf(parsed), terminal, stop);
-        var image = await BuildAsync(publisher, directory, from, parsed.GetValue(_dryRun), stop);
-        var pinned = target with { Tag = null, Digest = image.Digest };
-        var app = new AppVersion(name, cluster.Namespace, pinned.ToString(), processes, port)
+        var basis = await ProgressIndicator.ShowAsync(
+            terminal, $"reading {PrintableText.Of(from)}", ReadBaseAsync(publisher, from, stop));
+        if (IsArchive(from)) files.Remove(SlashPath.FromLocal(Path.GetRelativePath(directory, from)));
+        var user = settings.Document.Number("user") ?? (isAdopted ? null : DefaultUserOf(basis, port));
+        publisher.Owner = (int)(user ?? 0);
+        var layer = await PackAsync(publisher, directory, files, stop);
+        (isDryRun ? terminal.Error : terminal.Out).WriteLine($"Packed {layer.FileCount} "
+            + $"{(layer.FileCount == 1 ? "file" : "files")} ({ByteSize.Format(layer.SizeBytes)}) on {from}");
+
+        // Pushed by digest: the tag moves only once the release has succeeded.
+        ImageReference Pin(PreparedImage content) => target with { Tag = null, Digest = content.Digest };
+        var image = basis.With(layer, isHome: user > 0);
+        var app = new AppVersion(name, cluster.Namespace, $"{Pin(image)}", processes, port)
         {
             Flags = flags,
             IsHeadless = port == 0 && ValueOf(_port) is null,
             Host = parsed.GetValue(_host),
+            Hosts = parsed.GetValue(_host) is null ? settings.Document.Texts("hosts") : [],
+            Settings = settings,
+            UserId = user,
+            IsAdopted = isAdopted,
         };
-        var rollout = new AppRollout(cluster, app, previous, terminal, timeout);
-        await rollout.ValidateAsync(stop);
-        if (parsed.GetValue(_dryRun))
+        await AppRollout.ValidateAsync(store, app, stop);
+        if (isDryRun)
         {
             Print(new([.. app.NewObjects(timeout)]), parsed.GetValue(_output));
             return;
         }
 
-        await ImagePushCommand.PushAsync(publisher, image, target, terminal, stop);
-        await rollout.RunAsync(stop);
-        if (app.HasWeb) await AppUrl.PrintAsync(cluster, rollout.IngressKey, terminal, stop);
-        else terminal.Out.WriteLine("Deployed. The app has no web process, and so no URL.");
+        if (build.Length > 0)
+        {
+            await ImagePushCommand.PushAsync(publisher, basis, Pin(basis), terminal, stop);
+            var built = await publisher.PackAsync(output => new AppBuild(cluster, store, terminal, timeout)
+                .RunAsync(app with { Image = $"{Pin(basis)}" }, build, layer, output, stop), stop);
+            image = basis.With(built, isHome: true);
+        }
+
+        await ImagePushCommand.PushAsync(publisher, image, Pin(image), terminal, stop);
+        var session = new AppSession(cluster, store, terminal, timeout);
+        var release = await (await session.ReleaserAsync(stop)).ReleaseAsync(async () =>
+            new(app with { Image = $"{Pin(image)}" }, await store.ConfigAsync(null, stop), "Deploy"), stop);
+        if (parsed.GetValue(_registry) is not null) await publisher.PushAsync(image, target, stop);
+        await session.AnnounceAsync(release, stop);
     }
 
-    private async Task<PreparedImage> BuildAsync(
-        ImagePublisher publisher, string directory, string from, bool isDryRun, CancellationToken stop)
+    private Task<DirectoryLayer> PackAsync(
+        ImagePublisher publisher, string directory, List<string> files, CancellationToken stop)
     {
-        var files = AppFiles.List(directory, stop);
         if (files.Contains(".env"))
         {
             terminal.Error.WriteLine("warning: .env goes into the image; if it has secrets, add it to .dockerignore");
         }
 
-        var basis = await ProgressIndicator.ShowAsync(terminal, $"reading {PrintableText.Of(from)}", ReadBaseAsync());
-        var layer = await ProgressIndicator.ShowAsync(
+        return ProgressIndicator.ShowAsync(
             terminal, "packing", Task.Run(() => publisher.Pack(directory, files, stop), stop));
-        (isDryRun ? terminal.Error : terminal.Out).WriteLine($"Packed {layer.FileCount} "
-            + $"{(layer.FileCount == 1 ? "file" : "files")} ({ByteSize.Format(layer.SizeBytes)}) on {from}");
-        return basis.With(layer);
-
-        async Task<PreparedImage> ReadBaseAsync()
-        {
-            if (!IsArchive(from)) return await publisher.ResolveAsync(ImagePushCommand.ParseName("--from", from), stop);
-            if (!Path.Exists(from)) throw new UsageException($"--from: {from} does not exist");
-            files.Remove(SlashPath.FromLocal(Path.GetRelativePath(directory, from)));
-            return await publisher.ReadArchiveAsync(from, stop) is [var only] ? only
-                : throw new UsageException($"--from: {from} must contain exactly one image");
-        }
     }
+
+    private static async Task<PreparedImage> ReadBaseAsync(
+        ImagePublisher publisher, string from, CancellationToken stop)
+    {
+        if (!IsArchive(from)) return await publisher.ResolveAsync(ImagePushCommand.ParseName("--from", from), stop);
+        if (!Path.Exists(from)) throw new UsageException($"--from: {from} does not exist");
+        return await publisher.ReadArchiveAsync(from, stop) is [var only] ? only
+            : throw new UsageException($"--from: {from} must contain exactly one image");
+    }
+
+    // A user name can only be resolved on the node, and a privileged port may need root.
+    private static long? DefaultUserOf(PreparedImage basis, int port) =>
+        basis.User is "" or "root" or "0" ? (port is > 0 and < 1024 ? null : AppBuild.DefaultUserId)
+        : int.TryParse(basis.User, out var id) ? id
+        : null;
 
     // Not by existence: a project may well have a file or directory named "node".
     private static bool IsArchive(string from) => Path.IsPathFullyQualified(from) || ArchivePath().IsMatch(from);
@@ -177,29 +207,22 @@ internal sealed partial class DeployCommand(Terminal terminal)
             + "Write a line such as \"web: python3 app.py\" into it, or try: --command 'python3 -m http.server $PORT'");
     }
 
-    private string NameOf(ParseResult parsed, string directory)
+    private Dictionary<string, string> FlagsOf(ParseResult parsed, string? from, AppVersion? current,
+        IReadOnlyList<ResourceObject> previous, string @namespace)
     {
-        var name = parsed.GetValue(_name)
-            ?? NotInName().Replace(Path.GetFileName(directory).ToLowerInvariant(), "-").Trim('-');
-        return AppName().IsMatch(name) ? name : throw new UsageException($"\"{name}\" cannot be an app's name: "
-            + "set --name to at most 32 lowercase letters, digits and hyphens, starting with a letter");
-    }
-
-    private Dictionary<string, string> FlagsOf(ParseResult parsed, IReadOnlyList<ResourceObject> previous)
-    {
-        var stored = previous.Count == 0 ? null : previous[0].ToDocument().Object("metadata", "annotations");
+        var stored = current?.Flags
+            ?? (previous is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null);
         var flags = new Dictionary<string, string>();
         foreach (var option in (Option<string?>[])[_from, _port])
         {
-            var key = AnnotationOf(option);
-            if ((parsed.GetValue(option) ?? stored.TextOrNull(key)) is { } value) flags[key] = value;
+            var (key, given) = (AnnotationOf(option), option == _from ? from : parsed.GetValue(option));
+            if ((given ?? stored?.GetValueOrDefault(key)) is { } value) flags[key] = value;
         }
 
-        // Anyone who can edit the Deployment controls this value, so it must not select a local file or the image
-        // of another namespace.
-        if (parsed.GetValue(_from) is null && stored.TextOrNull(AnnotationOf(_from)) is { } last
-            && (IsArchive(last) || (last.Split('/') is [ImageTag.RegistryHost, var owner, ..]
-                && owner != previous[0].Key.Namespace)))
+        // Anyone who can edit the app controls this value, so it must not select a local file or the image of another
+        // namespace.
+        if (from is null && flags.GetValueOrDefault(AnnotationOf(_from)) is { } last && (IsArchive(last)
+            || (last.Split('/') is [ImageTag.RegistryHost, var owner, ..] && owner != @namespace)))
         {
             throw new UsageException($"the last deploy used {PrintableText.Of(last)}: specify --from again");
         }
@@ -221,8 +244,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
             "php" => "php:cli",
             "busybox" => "busybox",
             _ => throw new UsageException($"--from is required: name an image that can run \"{command}\", such as "
-                + "debian:stable-slim. There are no buildpacks, so the image or the directory must hold the app's "
-                + "dependencies"),
+                + "debian:stable-slim"),
         };
     }
 
@@ -269,12 +291,6 @@ internal sealed partial class DeployCommand(Terminal terminal)
 
     private static Option<string?> Flag(string name, string placeholder, string help) =>
         new(name) { HelpName = placeholder, Description = help };
-
-    [GeneratedRegex(@"^[a-z]([a-z0-9-]{0,30}[a-z0-9])?\z")]
-    private static partial Regex AppName();
-
-    [GeneratedRegex("[^a-z0-9]+")]
-    private static partial Regex NotInName();
 
     [GeneratedRegex(@"^[./]|\.(tgz|tar(\.\w+)?)\z")]
     private static partial Regex ArchivePath();

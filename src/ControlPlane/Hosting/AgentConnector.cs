@@ -2,6 +2,7 @@ using System.Net.WebSockets;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Wire;
+using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
@@ -55,24 +56,10 @@ internal sealed class AgentConnector : IAsyncDisposable
     {
         // During an outage only the API connection dials, which Lease renewals keep retrying (ADR 60).
         if (address.AbsolutePath != PodSession.Path) await _connection.WhenReachable.WaitAsync(cancellationToken);
-        // A handler per socket picks up rotated CAs. An upgraded connection outlives its handler.
-        using var http = new HttpMessageInvoker(HttpHandlers.Create(
-            ClientTls.Of(_config), HttpHandlers.ProxyFor(address), handler => handler.ConnectTimeout = ConnectTimeout));
-        var socket = new ClientWebSocket();
-        socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
-
-        // No keep-alive timeout for sessions: the server sends nothing while a user is reading a page of output.
-        if (address.AbsolutePath != PodSession.Path) socket.Options.KeepAliveTimeout = TimeSpan.FromSeconds(15);
-        if (_config.BearerToken is { } token) socket.Options.SetRequestHeader("Authorization", $"Bearer {token()}");
-        try
+        return await ApiSockets.ConnectAsync(_config, address, ConnectTimeout, options =>
         {
-            await socket.ConnectAsync(address, http, cancellationToken);
-            return socket;
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+            // No keep-alive timeout for sessions: the server sends nothing while a user is reading a page of output.
+            if (address.AbsolutePath != PodSession.Path) options.KeepAliveTimeout = TimeSpan.FromSeconds(15);
+        }, cancellationToken);
     }
 }

@@ -10,7 +10,7 @@ internal static class BusyBoxImage
     {
         var binary = TestImage.FindBinary("busybox");
         Assert.SkipWhen(binary is null, "busybox is not installed");
-        var links = ((string[])["sh", "cat", "sleep"])
+        var links = ((string[])["sh", "cat", "sleep", "mkdir", "tar"])
             .Select(name => TestImage.Link(TarEntryType.SymbolicLink, $"bin/{name}", binary));
         return TestImage.Of([], [TestImage.Binaries("busybox"), TestImage.Layer([.. links])], TestImage.Gzip);
     }

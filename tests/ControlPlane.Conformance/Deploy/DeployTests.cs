@@ -90,6 +90,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         await kubectl.OkWithInputAsync(objects.Output, "create", "--dry-run=server", "--validate=strict", "-f", "-");
         Assert.DoesNotContain("copy", await kubectl.OkAsync("get", "imagetags,deployments,services,ingresses"));
 
+        await kubectl.OkAsync("delete", "configmaps", "-l", "controlplane.dev/release");
         await kubectl.OkAsync("annotate", "--overwrite", "deployment/shop-web",
             "controlplane.dev/deploy-from=controlplane.internal/other/private");
         Assert.Contains("other/private: specify --from again", (await RunAsync("deploy", "shop")).Error);

@@ -6,6 +6,7 @@ using ControlPlane.Deploy;
 using ControlPlane.Harness;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
+using ControlPlane.Server.Apps;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Tests.Deploy;
@@ -75,8 +76,9 @@ public sealed class AppDirectoryTests : IDisposable
 
         var paths = AppFiles.List(_root, Stop);
         await using FileStream first = File.Create(Write("1")), second = File.Create(Write("2"));
-        var layer = new DirectoryLayer(_root, paths, first, Stop);
-        Assert.Equal(layer.Blob.Digest, new DirectoryLayer(_root, paths, second, Stop).Blob.Digest);
+        var source = DirectoryLayer.EntriesOf(_root, paths);
+        var layer = new DirectoryLayer(source, 0, first, Stop);
+        Assert.Equal(layer.Blob.Digest, new DirectoryLayer(source, 0, second, Stop).Blob.Digest);
         using var tar = new TarReader(new GZipStream(await layer.Blob.OpenAsync(Stop), CompressionMode.Decompress));
         var entries = "";
         while (tar.GetNextEntry() is { } entry) entries += $" {entry.Name[3..]}:{Convert.ToString((int)entry.Mode, 8)}";

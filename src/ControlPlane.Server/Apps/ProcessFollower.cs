@@ -7,16 +7,15 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Cli;
 using ControlPlane.Client.Http;
-using ControlPlane.Commands;
+using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
 using ControlPlane.Server.Messages;
 
-namespace ControlPlane.Deploy;
+namespace ControlPlane.Server.Apps;
 
 /// <summary>Waits for the release Job or the rollout of one of an app's processes, and explains a failure.</summary>
-internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal terminal, TimeSpan timeout)
+internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, ReleaseLock held)
 {
     public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
@@ -30,6 +29,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
     public async Task WaitAsync(string process, ResourceObject workload, CancellationToken stop)
     {
         var started = TimeProvider.System.GetTimestamp();
+        var (client, timeout) = (releaser.Store.Client, releaser.Timeout);
         var (isJob, shown) = (process == Procfile.Release, "");
         var query = new ListQuery(
             app.Namespace, $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}");
@@ -38,15 +38,16 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
         // Reports a timeout like any other failure, with the pod's state and log.
         async Task<bool> IsDoneAsync()
         {
-            var current = await cluster.Client.GetAsync(workload.Key, stop);
-            var pods = (await cluster.Client.ListAsync(Pod.Resource, query, stop)).Items.Select(pod => pod.As<Pod>())
+            await held.RenewAsync(stop);
+            var current = await client.GetAsync(workload.Key, stop);
+            var pods = (await client.ListAsync(Pod.Resource, query, stop)).Items.Select(pod => pod.As<Pod>())
                 .Where(pod => isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsCurrent(pod))
                 .OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => pod.IsReady);
             var worst = pods.FirstOrDefault();
             var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, process);
             if (isDone)
             {
-                terminal.Out.WriteLine(isJob ? $"{process}: succeeded{await ReadLogAsync(worst, process, stop)}"
+                releaser.Out.WriteLine(isJob ? $"{process}: succeeded{await ReadLogAsync(worst, process, stop)}"
                     : $"{process}: {current.As<Deployment>().Replicas} ready");
                 return true;
             }
@@ -65,7 +66,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
 
             if (elapsed > QuietPeriod && waiting != shown)
             {
-                terminal.Error.WriteLine($"{process}: waiting, {PrintableText.Of(shown = waiting)}");
+                releaser.Error.WriteLine($"{process}: waiting, {PrintableText.Of(shown = waiting)}");
             }
 
             return false;
@@ -76,7 +77,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
     }
 
     /// <summary>Returns whether a Deployment's template is still the one that this deploy wrote.</summary>
-    public bool HasOwnVersion(JsonObject deployment, string process) => app.VersionOf(process)
+    private bool HasOwnVersion(JsonObject deployment, string process) => app.VersionOf(process)
         == deployment.Text("spec", "template", "metadata", "annotations", AppVersion.VersionAnnotation);
 
     private static (bool IsDone, string? Failure) StateOf(Job job) =>
@@ -99,7 +100,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
     private static ContainerStatus? StatusOf(Pod pod, string process) =>
         pod.Status.ContainerStatuses.FirstOrDefault(container => container.Name == process);
 
-    private static string? FailureOf(Pod pod, string process)
+    public static string? FailureOf(Pod pod, string process)
     {
         if (pod.IsReady || StatusOf(pod, process) is not { } status) return null;
         if ((status.State.Terminated ?? status.LastState.Terminated) is { } exit)
@@ -115,7 +116,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
             : null;
     }
 
-    private static string? WaitingReasonOf(Pod? pod, string process) => pod switch
+    public static string? WaitingReasonOf(Pod? pod, string process) => pod switch
     {
         null => null,
         { IsBound: false } => $"it is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}",
@@ -151,7 +152,7 @@ internal sealed class ProcessFollower(Cluster cluster, AppVersion app, Terminal 
         {
             LogQuery query = new(process, Previous: isPrevious, TailLines: LogLineCount);
             using var log = new StreamReader(
-                await cluster.Logs.OpenAsync(app.Namespace, pod.Metadata.Name, query, stop));
+                await releaser.Logs.OpenAsync(app.Namespace, pod.Metadata.Name, query, stop));
             while (await log.ReadLineAsync(stop) is { } line) lines.Add(line);
         }
     }

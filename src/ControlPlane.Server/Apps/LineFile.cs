@@ -1,12 +1,22 @@
 using ControlPlane.Client.Yaml;
 using ControlPlane.Server.Messages;
 
-namespace ControlPlane.Deploy;
+namespace ControlPlane.Server.Apps;
 
 /// <summary>Reads a line-based file, such as a Procfile, in any Unicode encoding and with any line endings.</summary>
 internal static class LineFile
 {
     private const int SizeMaxBytes = 64 << 10;
+
+    /// <exception cref="CommandException">The file is too large.</exception>
+    public static byte[] ReadBytes(string path)
+    {
+        using var file = File.OpenRead(path);
+        var bytes = new byte[SizeMaxBytes + 1];
+        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+        return count <= SizeMaxBytes ? bytes[..count]
+            : throw new CommandException($"{Path.GetFileName(path)} is larger than 64 KiB; shorten it");
+    }
 
     /// <summary>Returns the trimmed lines without blanks and comments. A missing file has none.</summary>
     /// <exception cref="CommandException">The file is too large, or a line is not text.</exception>
@@ -14,11 +24,7 @@ internal static class LineFile
     {
         if (!File.Exists(path)) yield break;
         var name = Path.GetFileName(path);
-        using var file = File.OpenRead(path);
-        var bytes = new byte[SizeMaxBytes + 1];
-        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        if (count > SizeMaxBytes) throw new CommandException($"{name} is larger than 64 KiB; shorten it");
-        var isValid = TextEncodings.TryDecode(bytes.AsSpan(0, count), out var content);
+        var isValid = TextEncodings.TryDecode(ReadBytes(path), out var content);
         foreach (var (index, line) in content.Split(["\r\n", "\r", "\n"], StringSplitOptions.TrimEntries).Index())
         {
             if (line is "" or ['#', ..]) continue;

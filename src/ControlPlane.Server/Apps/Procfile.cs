@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Server.Messages;
 
-namespace ControlPlane.Deploy;
+namespace ControlPlane.Server.Apps;
 
 /// <summary>Reads Heroku's Procfile format: one <c>NAME: COMMAND</c> per line.</summary>
 internal static partial class Procfile

@@ -1,0 +1,175 @@
+using System.Security.Cryptography;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Client.Http;
+using ControlPlane.Controllers.Apps;
+using ControlPlane.Platform;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Apps;
+
+/// <summary>What a release is to run.</summary>
+/// <param name="Config">Base64 values by name.</param>
+/// <param name="Migrates">Whether the Procfile's <c>release</c> process runs first.</param>
+internal sealed record ReleaseRequest(AppVersion Version, JsonObject Config, string Description, bool Migrates = true);
+
+/// <summary>Makes the releases of one app, one at a time (ADR 137). Failures are CommandExceptions.</summary>
+/// <param name="Timeout">For the lock, the release process and each rollout.</param>
+internal sealed record AppReleaser(
+    AppStore Store, ILogSource Logs, string User, TextWriter Out, TextWriter Error, TimeSpan Timeout)
+{
+    private const int RetainedCount = 10;
+
+    /// <summary>Releases the image, processes, settings and config of an earlier release again.</summary>
+    /// <param name="number">Null for the release before the current one.</param>
+    public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop) => ReleaseAsync(async () =>
+    {
+        var wanted = number ?? (await Store.CurrentAsync(stop)).Number - 1;
+        var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
+            ?? throw new CommandException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
+        var config = await Store.ConfigAsync(target.Version.ConfigSecret, stop);
+        return new(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
+    }, stop);
+
+    /// <param name="prepare">Called with the lock held, so that it sees the result of a concurrent release.</param>
+    public async Task<AppRelease> ReleaseAsync(Func<Task<ReleaseRequest>> prepare, CancellationToken stop)
+    {
+        var held = await LockAsync(stop);
+        AppRollout? rollout = null;
+        AppRelease release;
+        try
+        {
+            var request = await prepare();
+            var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
+            await AppRollout.ValidateAsync(Store, request.Version, stop);
+            var version = request.Version with { ConfigSecret = await SnapshotAsync(request.Config, stop) };
+            var envBefore = await Store.ConfigAsync(null, stop);
+            release = new((current?.Number ?? 0) + 1, version, request.Description, User);
+            await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop, isDryRun: true);
+            rollout = new(this, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
+            await rollout.RunAsync(request.Migrates, stop);
+            await held.RenewAsync(stop);
+            if (!JsonNode.DeepEquals(envBefore, request.Config)) await SaveConfigAsync(request.Config, stop);
+            release = AppRelease.Of(await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop));
+        }
+        catch (Exception failure) when (failure is CommandException or ApiException)
+        {
+            var outcome = "Nothing was rolled out.";
+            try
+            {
+                await held.RenewAsync(stop);
+                if (rollout is not null) outcome = await rollout.RevertAsync(stop);
+                await PruneAsync(stop);
+                await held.UnlockAsync(stop);
+            }
+            catch (ApiException second)
+            {
+                outcome = $"The cleanup failed too ({second.Message}); the cluster reverts this release.";
+            }
+
+            throw new CommandException($"{failure.Message}\n{outcome}");
+        }
+        catch (Exception cut) when (cut is OperationCanceledException or IOException or HttpRequestException)
+        {
+            Error.WriteLine("Interrupted. The cluster reverts an unfinished release within a minute.");
+            throw;
+        }
+
+        Out.WriteLine($"Released v{release.Number}");
+        await rollout.FinishAsync(stop);
+        await PruneAsync(stop);
+        await held.UnlockAsync(stop);
+        return release;
+    }
+
+    /// <summary>Stores the config for the next release.</summary>
+    public Task SaveConfigAsync(JsonObject config, CancellationToken stop) =>
+        Store.WriteAsync(Store.KeyOf(Secret.Resource, Store.EnvSecret), existing =>
+        {
+            var secret = existing ?? Store.NewObject("v1", "Secret", Store.EnvSecret);
+            secret["data"] = config.DeepClone();
+            return secret;
+        }, stop);
+
+    /// <summary>Waits for the app's lock. Recovers an abandoned one, because older servers do not.</summary>
+    public async Task<ReleaseLock> LockAsync(CancellationToken stop)
+    {
+        var key = Store.KeyOf(Lease.Resource, $"{Store.Name}.release");
+        var lease = Store.NewObject("coordination.k8s.io/v1", "Lease", key.Name);
+        lease.Metadata().ObjectOrNew("labels")[ReleaseLock.Label] = "true";
+        lease.ObjectOrNew("spec")["holderIdentity"] = User;
+        var (time, seen, since) = (TimeProvider.System, 0L, 0L);
+        return await Poll.UntilAsync(AttemptAsync, held => held != null, TimeSpan.FromSeconds(1), Timeout, time, stop)
+            ?? throw new CommandException($"another release of {Store.Name} is still running; try again later");
+
+        async Task<ReleaseLock?> AttemptAsync()
+        {
+            var other = await Store.FindOwnAsync(key, stop);
+            try
+            {
+                if (other is null) return new(Store.Client, await Store.CreateAsync(Lease.Resource, lease, stop));
+                var holder = PrintableText.Of(other.ToDocument().Text("spec", "holderIdentity"));
+                if (seen == 0) Error.WriteLine($"waiting for a release by {holder}");
+                if (seen != other.ResourceVersion) (seen, since) = (other.ResourceVersion, time.GetTimestamp());
+                if (time.GetElapsedTime(since) < ReleaseLock.Duration) return null;
+                await new ReleaseLock(Store.Client, other).RecoverAsync(stop);
+            }
+            catch (ApiException race) when (race.Status.Code == 409 || (race.IsNotFound && other is not null))
+            {
+                // Another client or the controller was first.
+            }
+
+            return null;
+        }
+    }
+
+    // The name is random: a hash would let those who can read pods guess the values.
+    private async Task<string> SnapshotAsync(JsonObject config, CancellationToken stop)
+    {
+        var same = (await Store.ListAsync(Secret.Resource, stop)).FirstOrDefault(one =>
+            IsSnapshot(one.Name) && JsonNode.DeepEquals(one.ToDocument().Object("data") ?? [], config));
+        if (same is not null) return same.Name;
+        var suffix = RandomNumberGenerator.GetHexString(8, lowercase: true);
+        var secret = Store.NewObject("v1", "Secret", AppVersion.SnapshotPrefix(Store.Name) + suffix);
+        (secret["immutable"], secret["data"]) = (true, config.DeepClone());
+        return (await Store.CreateAsync(Secret.Resource, secret, stop)).Name;
+    }
+
+    private bool IsSnapshot(string secret) =>
+        secret.StartsWith(AppVersion.SnapshotPrefix(Store.Name), StringComparison.Ordinal);
+
+    // Deletes old releases, and the ReplicaSets and config of versions that are not a retained release.
+    private async Task PruneAsync(CancellationToken stop)
+    {
+        var releases = await Store.ReleasesAsync(stop);
+        foreach (var old in releases.SkipLast(RetainedCount))
+        {
+            await Store.DeleteAsync(Store.KeyOf(ConfigMap.Resource, old.ObjectName), stop);
+        }
+
+        var retained = releases.TakeLast(RetainedCount).Select(release => release.Version).ToList();
+        var versions = retained.SelectMany(version => version.LongRunning.Select(version.VersionOf)).ToHashSet();
+        var used = retained.Select(version => version.ConfigSecret).ToHashSet();
+        foreach (var set in await Store.ListAsync(ReplicaSet.Resource, stop))
+        {
+            var spec = set.ToDocument()["spec"];
+            var snapshots = spec.Items("template", "spec", "containers").SelectMany(one => one.Items("envFrom"))
+                .Select(source => source.Text("secretRef", "name")).Where(IsSnapshot).ToList();
+            var isKept = snapshots.Count == 0 || spec.Number("replicas") > 0
+                || versions.Contains(spec.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation));
+            if (isKept) used.UnionWith(snapshots);
+            else await Store.DeleteAsync(set.Key, stop);
+        }
+
+        foreach (var secret in await Store.ListAsync(Secret.Resource, stop))
+        {
+            if (IsSnapshot(secret.Name) && !used.Contains(secret.Name)) await Store.DeleteAsync(secret.Key, stop);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Apps;
+
+/// <summary>The optional file beside the Procfile. It is stored with each release.</summary>
+internal sealed record AppSettings(JsonObject Document)
+{
+    public const string FileName = "Appfile.yaml";
+
+    public JsonObject? Of(string process) => Document.Object("processes", process);
+
+    /// <summary>Adds the settings of the processes that only the source of a promotion has.</summary>
+    public AppSettings WithNewProcessesOf(AppVersion source, AppVersion target)
+    {
+        var merged = Document.DeepClone().AsObject();
+        foreach (var process in source.Processes.Keys.Except(target.Processes.Keys))
+        {
+            merged.ObjectOrNew("processes")[process] = source.Settings.Of(process)?.DeepClone();
+        }
+
+        return new(merged);
+    }
+
+    /// <exception cref="CommandException">The file is invalid. The message names the field.</exception>
+    public static AppSettings Read(string directory, IEnumerable<string> processes)
+    {
+        var path = Path.Combine(directory, FileName);
+        if (!File.Exists(path)) return new(new JsonObject());
+        var documents = YamlDocuments.Read(LineFile.ReadBytes(path), FileName);
+        if (documents.Count > 1) throw new CommandException($"{FileName} has several documents; merge them");
+        var root = documents.Count == 0 ? new JsonObject() : documents[0].Root.DeepClone();
+        CheckMap(root, "", ["from", "user", "hosts", "build", "processes"]);
+        CheckMap(root["build"], "build.", ["command", "config", "cache", "cpu", "memory"]);
+        CheckMap(root["processes"], "processes.", [.. processes, "run"], hasFields: false);
+        foreach (var (name, process) in root.Object("processes") ?? [])
+        {
+            CheckMap(process, $"processes.{name}.", name switch
+            {
+                Procfile.Web => ["cpu", "memory", "volumes", "replicas", "health"],
+                Procfile.Release => ["cpu", "memory", "volumes"],
+                _ => ["cpu", "memory", "volumes", "replicas"],
+            });
+            foreach (var (volume, mount) in process.Object("volumes") ?? [])
+            {
+                var field = $"processes.{name}.volumes.{volume}.";
+                CheckMap(mount, field, ["path", "size"]);
+                if (mount.At("path") is null) throw Invalid($"{field}path", null, "a path that starts with /");
+            }
+        }
+
+        return new(root.AsObject());
+    }
+
+    private static void CheckMap(JsonNode? node, string prefix, string[] keys, bool hasFields = true)
+    {
+        if (node is null) return;
+        if (node is not JsonObject map) throw Invalid(prefix is "" ? "the content" : prefix[..^1], node, "a mapping");
+        foreach (var (key, value) in map)
+        {
+            if (!keys.Contains(key))
+            {
+                throw new CommandException($"{FileName}: {prefix}{PrintableText.Of(Excerpt.Of(key, 60))} is unknown; "
+                    + $"use one of: {string.Join(", ", keys)}");
+            }
+
+            if (!hasFields || value is null) continue;
+            var (isValid, expected) = key switch
+            {
+                "from" or "command" => (value.TextOrNull() is not null, "a string"),
+                "user" or "replicas" => (value.Number() is >= 0 and <= int.MaxValue, "an integer of 0 or more"),
+                "health" or "path" => (value.Text().StartsWith('/'), "a path that starts with /"),
+                "hosts" or "config" =>
+                    (value is JsonArray list && list.All(item => item.Text().Length > 0), "a list of names"),
+                "cpu" or "memory" or "size" or "cache" =>
+                    (Quantity.TryParse(value.ToString(), out var amount) && amount >= Quantity.Zero,
+                        $"a quantity such as {(key == "cpu" ? "250m" : "512Mi")}"),
+                _ => (value is JsonObject, "a mapping"),
+            };
+            if (!isValid) throw Invalid(prefix + key, value, expected);
+        }
+    }
+
+    private static CommandException Invalid(string field, JsonNode? value, string expected) => new(PrintableText.Of(
+        $"{FileName}: {field} is {Excerpt.Of(Fields.Show(value), 60)}; it must be {expected}"));
+}

@@ -1,0 +1,123 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Platform;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Apps;
+
+/// <summary>Reads and writes the objects of one app, with the caller's permissions.</summary>
+internal sealed record AppStore(IResourceClient Client, string Namespace, string Name)
+{
+    /// <summary>The Secret that users may edit. Each release runs on an immutable copy.</summary>
+    public string EnvSecret => $"{Name}-env";
+
+    public ResourceKey KeyOf(ResourceDescriptor resource, string? name = null) =>
+        new(resource, Namespace, name ?? Name);
+
+    public async Task<IReadOnlyList<ResourceObject>> ListAsync(ResourceDescriptor resource, CancellationToken stop) =>
+        (await Client.ListAsync(resource, new(Namespace, $"{AppVersion.AppLabel}={Name}"), stop)).Items;
+
+    /// <summary>Returns the retained releases, oldest first.</summary>
+    public async Task<List<AppRelease>> ReleasesAsync(CancellationToken stop)
+    {
+        var query = new ListQuery(Namespace, $"{AppVersion.AppLabel}={Name},{AppRelease.Label}");
+        var stored = await Client.ListAsync(ConfigMap.Resource, query, stop);
+        return [.. stored.Items.Select(AppRelease.Of).OrderBy(release => release.Number)];
+    }
+
+    public async Task<AppRelease> CurrentAsync(CancellationToken stop) => (await ReleasesAsync(stop)).LastOrDefault()
+        ?? throw new CommandException($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
+            + "deploy it, or see `controlplane app list`");
+
+    /// <summary>Returns a Secret's base64 values. Only <see cref="EnvSecret"/> may be missing.</summary>
+    public async Task<JsonObject> ConfigAsync(string? secret, CancellationToken stop)
+    {
+        var found = secret is null ? await FindAsync(KeyOf(Secret.Resource, EnvSecret), stop)
+            : await Client.GetAsync(KeyOf(Secret.Resource, secret), stop);
+        return found?.ToDocument().Object("data")?.DeepClone().AsObject() ?? [];
+    }
+
+    public async Task<ResourceObject?> FindAsync(ResourceKey key, CancellationToken stop)
+    {
+        try
+        {
+            return await Client.GetAsync(key, stop);
+        }
+        catch (ApiException absent) when (absent.IsNotFound)
+        {
+            return null;
+        }
+    }
+
+    public async Task<ResourceObject?> FindOwnAsync(ResourceKey key, CancellationToken stop)
+    {
+        var found = await FindAsync(key, stop);
+        return found is null || key == KeyOf(Secret.Resource, EnvSecret)
+            || found.ToDocument().Text("metadata", "labels", AppVersion.AppLabel) == Name ? found
+            : throw new CommandException($"{ObjectLabel.Of(found)} exists and does not belong to the app "
+                + $"\"{Name}\"; delete it, or choose another --name");
+    }
+
+    public Task<ResourceObject> CreateAsync(
+        ResourceDescriptor resource, JsonObject document, CancellationToken stop, bool isDryRun = false) =>
+        Client.CreateAsync(resource, Namespace, JsonBytes.Of(document), new("controlplane-deploy", isDryRun), stop);
+
+    /// <param name="change">Returns the wanted object, given the stored one or null. Repeated on a conflict.</param>
+    public async Task<ResourceObject> WriteAsync(
+        ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop, bool isDryRun = false)
+    {
+        return (await Poll.UntilAsync(WriteOnceAsync, written => written is not null, ProcessFollower.PollInterval,
+            Timeout.InfiniteTimeSpan, TimeProvider.System, stop))!;
+
+        async Task<ResourceObject?> WriteOnceAsync()
+        {
+            var existing = await FindOwnAsync(key, stop);
+            var wanted = change(existing?.ToDocument());
+            try
+            {
+                return await (existing is null ? CreateAsync(key.Resource, wanted, stop, isDryRun)
+                    : Client.UpdateAsync(key, null, JsonBytes.Of(wanted), new("controlplane-deploy", isDryRun), stop));
+            }
+            catch (ApiException stale) when (stale.IsConflict)
+            {
+                return null;
+            }
+        }
+    }
+
+    public async Task DeleteAsync(ResourceKey key, CancellationToken stop)
+    {
+        try
+        {
+            await Client.DeleteAsync(key, new(DeletePropagation.Background), stop);
+        }
+        catch (ApiException absent) when (absent.IsNotFound)
+        {
+            // Already deleted.
+        }
+    }
+
+    /// <summary>Creates a PersistentVolumeClaim unless it exists.</summary>
+    public async Task ClaimAsync(string name, string size, CancellationToken stop, bool isDryRun = false)
+    {
+        if (await FindOwnAsync(KeyOf(PersistentVolumeClaim.Resource, name), stop) is not null) return;
+        var claim = NewObject("v1", "PersistentVolumeClaim", name);
+        claim.ObjectOrNew("spec").SetTexts("accessModes", ["ReadWriteOnce"]);
+        claim.ObjectOrNew("spec").ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = size;
+        await CreateAsync(PersistentVolumeClaim.Resource, claim, stop, isDryRun);
+    }
+
+    public JsonObject NewObject(string apiVersion, string kind, string name) => new()
+    {
+        ["apiVersion"] = apiVersion,
+        ["kind"] = kind,
+        ["metadata"] = new JsonObject { ["name"] = name, ["labels"] = new JsonObject { [AppVersion.AppLabel] = Name } },
+    };
+}

@@ -1,0 +1,139 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+using ControlPlane.Server.Apps;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Deploy;
+
+/// <summary>The <c>app</c> commands that change an app.</summary>
+internal static partial class AppChanges
+{
+    /// <param name="changes">A null value removes the variable.</param>
+    public static async Task ConfigureAsync(
+        AppSession app, (string Name, string? Value)[] changes, CancellationToken stop)
+    {
+        foreach (var (name, value) in changes)
+        {
+            if (value is null || (VariableName().IsMatch(name) && name != "PORT")) continue;
+            throw new UsageException(name == "PORT" ? "PORT is reserved; use `controlplane deploy --port`"
+                : $"\"{name}\" is not a variable name: use letters, digits and _, and start with a letter or _");
+        }
+
+        var (store, releaser) = (app.Store, await app.ReleaserAsync(stop));
+        if ((await store.ReleasesAsync(stop)).Count == 0)
+        {
+            await releaser.SaveConfigAsync(await ChangedAsync(), stop);
+            app.Terminal.Out.WriteLine($"Saved. {store.Name} has no release yet; its next deploy uses this config.");
+            return;
+        }
+
+        var description =
+            $"{(changes[0].Value is null ? "Unset" : "Set")} {string.Join(", ", changes.Select(one => one.Name))}";
+        await app.AnnounceAsync(await releaser.ReleaseAsync(
+            async () => new((await store.CurrentAsync(stop)).Version, await ChangedAsync(), description), stop), stop);
+
+        async Task<JsonObject> ChangedAsync()
+        {
+            var config = await store.ConfigAsync(null, stop);
+            foreach (var (name, value) in changes.Distinct())
+            {
+                if (value is not null) config[name] = Convert.ToBase64String(Encoding.UTF8.GetBytes(value));
+                else if (!config.Remove(name)) throw AppReports.NotSet(name);
+            }
+
+            return config;
+        }
+    }
+
+    public static async Task ScaleAsync(
+        AppSession app, (string Process, string? Count)[] changes, CancellationToken stop)
+    {
+        var version = (await app.Store.CurrentAsync(stop)).Version;
+        var counts = changes.Select(change => !version.LongRunning.Contains(change.Process)
+            ? throw AppReports.NoProcess(change.Process, version.LongRunning)
+            : int.TryParse(change.Count, out var count) && count >= 0 ? count
+            : throw new UsageException($"{change.Process}: \"{change.Count}\" is not a count of 0 or more")).ToList();
+        foreach (var ((process, _), count) in changes.Zip(counts))
+        {
+            var key = app.Store.KeyOf(Deployment.Resource, version.NameOf(process));
+            await app.Store.WriteAsync(key, old => AppVersion.Scale(old, key.Name, count), stop);
+            app.Terminal.Out.WriteLine($"{process}: scaling to {count}");
+        }
+    }
+
+    /// <summary>Releases the image and its Procfile. The target keeps its config, hosts and settings.</summary>
+    public static async Task PromoteAsync(AppSession app, string @namespace, string? host, CancellationToken stop)
+    {
+        if (@namespace == app.Store.Namespace || !NamespaceName().IsMatch(@namespace))
+        {
+            throw new UsageException($"--to: \"{@namespace}\" must be the name of another namespace");
+        }
+
+        var source = await app.Store.CurrentAsync(stop);
+        var target = app with { Store = app.Store with { Namespace = @namespace } };
+        var image = await target.CopyImageAsync(source.Version, null, stop);
+        var release = await (await target.ReleaserAsync(stop)).ReleaseAsync(async () =>
+        {
+            var current = (await target.Store.ReleasesAsync(stop)).LastOrDefault() ?? source;
+            var version = current.Version with
+            {
+                Namespace = @namespace,
+                Image = image,
+                Processes = source.Version.Processes,
+                Settings = current.Version.Settings.WithNewProcessesOf(source.Version, current.Version),
+                UserId = source.Version.UserId,
+                Host = host,
+            };
+            var config = await target.Store.ConfigAsync(null, stop);
+            return new(version, config, $"Promote v{source.Number} of {app.Store.Namespace}");
+        }, stop);
+        await target.AnnounceAsync(release, stop);
+    }
+
+    public static async Task DestroyAsync(AppSession app, CancellationToken stop)
+    {
+        var store = app.Store;
+        var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
+        var keys = new List<ResourceKey>();
+        foreach (var resource in (ResourceDescriptor[])[IngressView.Resource, Service.Resource, Deployment.Resource,
+            Job.Resource, Pod.Resource, PersistentVolumeClaim.Resource, Secret.Resource, ConfigMap.Resource])
+        {
+            keys.AddRange((await store.ListAsync(resource, stop)).Select(one => one.Key));
+        }
+
+        if (keys.Count > 0)
+        {
+            // Unlabeled objects go first, so that an interrupted command can be repeated.
+            var tags = (await store.Client.ListAsync(ImageTag.Resource, new(store.Namespace), stop)).Items
+                .Where(tag => tag.As<ImageTag>().Spec is { Tag: "latest" } spec && spec.Repository == store.Name);
+            keys.InsertRange(0, [store.KeyOf(Secret.Resource, store.EnvSecret), .. tags.Select(tag => tag.Key)]);
+        }
+
+        foreach (var key in keys)
+        {
+            await held.RenewAsync(stop);
+            await store.DeleteAsync(key, stop);
+        }
+
+        await held.UnlockAsync(stop);
+        app.Terminal.Out.WriteLine(keys.Count > 0 ? $"Destroyed {store.Name}"
+            : throw new CommandException($"there is no app \"{store.Name}\"; see `controlplane app list`"));
+    }
+
+    [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_]*\z")]
+    private static partial Regex VariableName();
+
+    [GeneratedRegex(@"^[a-z0-9-]{1,63}\z")]
+    private static partial Regex NamespaceName();
+}

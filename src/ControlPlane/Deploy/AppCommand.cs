@@ -1,0 +1,174 @@
+using System.CommandLine;
+using ControlPlane.Cli;
+using ControlPlane.Commands;
+using ControlPlane.Server.Apps;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Deploy;
+
+/// <summary><c>controlplane app</c>: operates the apps that <c>deploy</c> has created.</summary>
+internal sealed class AppCommand(Terminal terminal)
+{
+    private delegate Task Handler(AppSession app, ParseResult parsed, CancellationToken stop);
+
+    public static Command Create(Terminal terminal) => new AppCommand(terminal).Build();
+
+    private CommandWithExamples Build() => new("app", "Operate deployed apps.", """
+        controlplane app config set -a shop LOG_LEVEL=debug
+        controlplane app rollback -a shop v3
+        controlplane app run -a shop -- node migrate.js
+        """)
+    {
+        List(),
+        Report("status", "Show the current release, URL and processes.", AppReports.StatusAsync),
+        Report("releases", "List the retained releases.", AppReports.ReleasesAsync),
+        Rollback(),
+        new Command("config", "Read and change the environment variables.") { Set(), Unset(), Get() },
+        Scale(),
+        Logs(),
+        Run(),
+        Promote(),
+        Destroy(),
+    };
+
+    private Command List()
+    {
+        var all = new Option<bool>("--all-namespaces", "-A") { Description = "List the apps of all namespaces" };
+        var command = new Command("list", "List the apps.") { all };
+        var (json, options) = (JsonOutput.AddTo(command), ClusterOptions.AddTo(command));
+        command.SetAction(async (parsed, stop) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            await AppReports.ListAsync(cluster, parsed.GetValue(all), json.IsWanted(parsed), terminal, stop);
+        });
+        return command;
+    }
+
+    private Command Report(string name, string help, Func<AppSession, bool, CancellationToken, Task> print)
+    {
+        var command = new Command(name, help);
+        var json = JsonOutput.AddTo(command);
+        return Define(command, (app, parsed, stop) => print(app, json.IsWanted(parsed), stop), waits: false);
+    }
+
+    private Command Rollback()
+    {
+        var release = Optional("RELEASE", "Such as v3 (default: the one before the current)");
+        var command = new Command("rollback", "Return to the image and config of an earlier release.") { release };
+        return Define(command, async (app, parsed, stop) =>
+        {
+            int? number = parsed.GetValue(release) is not { } text ? null
+                : int.TryParse(text.TrimStart('v'), out var given) ? given
+                : throw new UsageException($"\"{text}\" is not a release such as v3");
+            await app.AnnounceAsync(await (await app.ReleaserAsync(stop)).RollBackAsync(number, stop), stop);
+        });
+    }
+
+    private Command Set()
+    {
+        var pairs = Several("NAME=VALUE", "The variables");
+        return Define(new("set", "Set variables, and release.") { pairs }, (app, parsed, stop) =>
+            AppChanges.ConfigureAsync(app, [.. PairsOf(parsed, pairs)], stop));
+    }
+
+    private Command Unset()
+    {
+        var names = Several("NAME", "The variables");
+        return Define(new("unset", "Remove variables, and release.") { names }, (app, parsed, stop) =>
+            AppChanges.ConfigureAsync(app, [.. parsed.GetValue(names)!.Select(name => (name, (string?)null))], stop));
+    }
+
+    private Command Get()
+    {
+        var name = Optional("NAME", "The variable (default: all)");
+        var command = new Command("get", "Print the variables of the current release.") { name };
+        var json = JsonOutput.AddTo(command);
+        return Define(command, (app, parsed, stop) =>
+            AppReports.ConfigAsync(app, parsed.GetValue(name), json.IsWanted(parsed), stop), waits: false);
+    }
+
+    private Command Scale()
+    {
+        var pairs = Several("PROCESS=COUNT", "Such as web=3");
+        return Define(new("scale", "Set the replicas of processes.") { pairs }, (app, parsed, stop) =>
+            AppChanges.ScaleAsync(app, [.. PairsOf(parsed, pairs)], stop), waits: false);
+    }
+
+    private Command Logs()
+    {
+        var process = Optional("PROCESS", "The process (default: all)");
+        var follow = new Option<bool>("--follow", "-f") { Description = "Keep printing, also from new pods" };
+        var tail = new Option<uint>("--tail") { Description = "Lines per pod", DefaultValueFactory = _ => 100 };
+        return Define(new("logs", "Print the logs of the processes.") { process, follow, tail }, (app, parsed, stop) =>
+            AppLogs.PrintAsync(app, parsed.GetValue(process), parsed.GetValue(follow), parsed.GetValue(tail), stop),
+            waits: false);
+    }
+
+    private Command Run()
+    {
+        var words = Several("COMMAND", "A program and its arguments, or one shell command line");
+        return DefineWithExitCode(new("run", "Run a command in a new pod of the current release.") { words },
+            (app, parsed, stop) => AppRun.RunAsync(app, parsed.GetValue(words)!, stop), waits: true);
+    }
+
+    private Command Promote()
+    {
+        var to = new Option<string>("--to") { Description = "Target namespace", HelpName = "NS", Required = true };
+        var host = new Option<string?>("--host")
+        {
+            Description = "Host name in the target namespace (default: as last time, or NAME.NS.localhost)",
+            HelpName = "HOST",
+        };
+        return Define(new("promote", "Release the current image in another namespace.") { to, host },
+            (app, parsed, stop) => AppChanges.PromoteAsync(app, parsed.GetValue(to)!, parsed.GetValue(host), stop));
+    }
+
+    private Command Destroy()
+    {
+        var confirm = new Option<string?>("--confirm") { Description = "The app's name, again", HelpName = "NAME" };
+        return Define(new("destroy", "Delete an app with its config, images and volumes.") { confirm },
+            (app, parsed, stop) => parsed.GetValue(confirm) == app.Store.Name ? AppChanges.DestroyAsync(app, stop)
+                : throw new UsageException($"this deletes the app's data too; add --confirm {app.Store.Name}"));
+    }
+
+    private Command Define(Command command, Handler handle, bool waits = true) =>
+        DefineWithExitCode(command, async (app, parsed, stop) =>
+        {
+            await handle(app, parsed, stop);
+            return ExitCode.Success;
+        }, waits);
+
+    private Command DefineWithExitCode(
+        Command command, Func<AppSession, ParseResult, CancellationToken, Task<int>> handle, bool waits)
+    {
+        var app = new Option<string?>("--app", "-a")
+        {
+            Description = "Name of the app (default: the current directory's)",
+            HelpName = "NAME",
+        };
+        var timeout = new DurationOption("--timeout", "Time limit for each wait on the cluster", "5m");
+        command.Add(app);
+        if (waits) command.Add(timeout);
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            var name = AppSession.NameOf(parsed.GetValue(app), Environment.CurrentDirectory, app.Name);
+            var limit = waits ? timeout.Get(parsed) : TimeSpan.Zero;
+            if (waits && limit <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
+            using var cluster = options.Connect(parsed, terminal);
+            var store = new AppStore(cluster.Client, cluster.Namespace, name);
+            return await handle(new(cluster, store, terminal, limit), parsed, stop);
+        });
+        return command;
+    }
+
+    private static IEnumerable<(string, string?)> PairsOf(ParseResult parsed, Argument<string[]> pairs) =>
+        parsed.GetValue(pairs)!.Select(pair => pair.Split('=', 2) is [var name, var value] ? (name, (string?)value)
+            : throw new UsageException($"\"{pair}\" is not {pairs.Name}"));
+
+    private static Argument<string?> Optional(string name, string help) =>
+        new(name) { Description = help, Arity = ArgumentArity.ZeroOrOne };
+
+    private static Argument<string[]> Several(string name, string help) =>
+        new(name) { Description = help, Arity = ArgumentArity.OneOrMore };
+}

@@ -1,0 +1,106 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Cli;
+using ControlPlane.Commands;
+using ControlPlane.Server.Apps;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Deploy;
+
+/// <summary>The <c>app</c> commands that only read.</summary>
+internal static class AppReports
+{
+    public static async Task ListAsync(
+        Cluster cluster, bool isAll, bool isJson, Terminal terminal, CancellationToken stop)
+    {
+        var deployments = await cluster.Client.ListAsync(
+            Deployment.Resource, new(isAll ? null : cluster.Namespace, AppVersion.AppLabel), stop);
+        var apps = new List<JsonObject>();
+        foreach (var store in deployments.Items.Select(one => new AppStore(cluster.Client, one.Namespace!,
+            one.ToDocument().Text("metadata", "labels", AppVersion.AppLabel))).Distinct())
+        {
+            apps.Add(await StatusOfAsync(store, stop));
+        }
+
+        Print(terminal, isJson, apps, "namespace", "name", "release", "url");
+    }
+
+    public static async Task StatusAsync(AppSession app, bool isJson, CancellationToken stop)
+    {
+        var status = await StatusOfAsync(app.Store, stop);
+        if (status.Count("processes") == 0) await app.Store.CurrentAsync(stop);
+        if (isJson)
+        {
+            JsonOutput.Print(app.Terminal, status);
+            return;
+        }
+
+        Print(app.Terminal, false, [status], "name", "release", "url");
+        app.Terminal.Out.WriteLine();
+        Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "command");
+    }
+
+    public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)
+    {
+        await app.Store.CurrentAsync(stop);
+        var releases = (await app.Store.ReleasesAsync(stop)).Select(release => release.ToJson()).Reverse();
+        Print(app.Terminal, isJson, releases, "number", "description", "user", "time");
+    }
+
+    public static async Task ConfigAsync(AppSession app, string? name, bool isJson, CancellationToken stop)
+    {
+        var current = (await app.Store.ReleasesAsync(stop)).LastOrDefault();
+        var values = new JsonObject();
+        foreach (var (key, value) in await app.Store.ConfigAsync(current?.Version.ConfigSecret, stop))
+        {
+            if (key == (name ?? key)) values[key] = Encoding.UTF8.GetString(Convert.FromBase64String(value.Text()));
+        }
+
+        if (name is not null && values.Count == 0) throw NotSet(name);
+        if (isJson) JsonOutput.Print(app.Terminal, values);
+        else if (name is not null) app.Terminal.Out.WriteLine(values.Text(name));
+        else app.Terminal.Out.Write(string.Concat(values.Select(v => PrintableText.Of($"{v.Key}={v.Value}") + "\n")));
+    }
+
+    public static CommandException NotSet(string name) => new($"{name} is not set; see `controlplane app config get`");
+
+    public static CommandException NoProcess(string name, IEnumerable<string> known) =>
+        new($"there is no process \"{name}\"; use one of: {string.Join(", ", known)}");
+
+    private static async Task<JsonObject> StatusOfAsync(AppStore store, CancellationToken stop)
+    {
+        var release = (await store.ReleasesAsync(stop)).LastOrDefault();
+        var ingress = (await store.ListAsync(IngressView.Resource, stop)).FirstOrDefault(one => one.Name == store.Name);
+        var processes = (await store.ListAsync(Deployment.Resource, stop)).Select(one =>
+        {
+            var process = one.ToDocument().Text("metadata", "labels", AppVersion.ProcessLabel);
+            return new JsonObject
+            {
+                ["process"] = process,
+                ["replicas"] = one.As<Deployment>().Replicas,
+                ["ready"] = one.As<Deployment>().Status.ReadyReplicas,
+                ["command"] = release?.Version.Processes.GetValueOrDefault(process),
+            };
+        });
+        return new()
+        {
+            ["namespace"] = store.Namespace,
+            ["name"] = store.Name,
+            ["release"] = release?.Number,
+            ["image"] = release?.Version.Image,
+            ["url"] = ingress is null ? null : AppUrl.UrlOf(ingress.ToDocument())?.Url.AbsoluteUri,
+            ["processes"] = new JsonArray([.. processes]),
+        };
+    }
+
+    private static void Print(Terminal terminal, bool isJson, IEnumerable<JsonObject> rows, params string[] columns)
+    {
+        string[] header = [.. columns.Select(column => column.ToUpperInvariant())];
+        string[] CellsOf(JsonObject row) => [.. columns.Select(name => PrintableText.Of($"{row[name] ?? "<none>"}"))];
+        if (isJson) JsonOutput.Print(terminal, new() { ["items"] = new JsonArray([.. rows]) });
+        else new TablePrinter(terminal.Out).Print([header, .. rows.Select(CellsOf)]);
+    }
+}

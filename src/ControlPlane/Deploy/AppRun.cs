@@ -1,0 +1,55 @@
+using System.Diagnostics;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Deploy;
+
+/// <summary><c>controlplane app run</c>: runs a command with the current release's image and config.</summary>
+internal static class AppRun
+{
+    // Bounds the pod of a client that was killed.
+    private static readonly TimeSpan Lifetime = TimeSpan.FromHours(24);
+
+    public static async Task<int> RunAsync(AppSession app, string[] words, CancellationToken stop)
+    {
+        var version = (await app.Store.CurrentAsync(stop)).Version;
+        var command = words is [var line] ? ["/bin/sh", "-c", version.Processes.GetValueOrDefault(line, line)] : words;
+        var hasTty = !Console.IsInputRedirected && !Console.IsOutputRedirected && !OperatingSystem.IsWindows();
+        var pod = new OneOffPod(app.Cluster, app.Store, app.Terminal, app.Timeout)
+        {
+            Tty = hasTty ? (Console.WindowWidth, Console.WindowHeight) : null,
+        };
+
+        // On a terminal, the console's own stream edits and echoes lines.
+        await using var input = hasTty ? new FileStream(new SafeFileHandle(0, ownsHandle: false), FileAccess.Read, 0)
+            : Console.OpenStandardInput();
+        await using var output = Console.OpenStandardOutput();
+        var mode = hasTty ? Stty("-g") : null;
+        try
+        {
+            return await pod.RunAsync(version.IdlePod("run", Lifetime), command, OpenInput, output, stop);
+        }
+        finally
+        {
+            if (mode is not null) Stty(mode);
+        }
+
+        // Only now, so that Ctrl-C still interrupts the wait for the pod.
+        Stream OpenInput()
+        {
+            if (hasTty) Stty("raw", "-echo");
+            return input;
+        }
+    }
+
+    // stty hides the layout of termios, which differs by operating system. With all three streams redirected, .NET
+    // does not restore the terminal's mode when the child exits.
+    private static string Stty(params string[] arguments)
+    {
+        var start = new ProcessStartInfo("/bin/sh", ["-c", "stty \"$@\" </dev/tty", "sh", .. arguments]);
+        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
+        using var stty = Process.Start(start)!;
+        var result = stty.StandardOutput.ReadToEnd().Trim();
+        stty.WaitForExit();
+        return result;
+    }
+}

@@ -1,0 +1,71 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Cli;
+using ControlPlane.Commands;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
+using ControlPlane.Server.Apps;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Deploy;
+
+/// <summary>A command's access to one app.</summary>
+internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Terminal Terminal, TimeSpan Timeout)
+{
+    /// <summary>Returns the given name, or else one derived from the directory's.</summary>
+    public static string NameOf(string? given, string directory, string flag)
+    {
+        var name = given ?? NotInName().Replace(Path.GetFileName(directory).ToLowerInvariant(), "-").Trim('-');
+        return AppName().IsMatch(name) ? name : throw new UsageException($"\"{name}\" cannot be an app's name: "
+            + $"set {flag} to at most 32 lowercase letters, digits and hyphens, starting with a letter");
+    }
+
+    public async Task<AppReleaser> ReleaserAsync(CancellationToken stop)
+    {
+        var review = await Cluster.Connection.FetchAsync(HttpMethod.Post,
+            "/apis/authentication.k8s.io/v1/selfsubjectreviews",
+            """{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}"""u8.ToArray(),
+            cancellationToken: stop);
+        var user = JsonNode.Parse(review).Text("status", "userInfo", "username");
+        return new(Store, Cluster.Logs, user, Terminal.Out, Terminal.Error, Timeout);
+    }
+
+    /// <summary>Copies an image of the cluster's registry to this app's repository.</summary>
+    /// <param name="tag">Null to push by digest.</param>
+    /// <returns>The copy, or the image itself if it is in another registry or repository than an app's.</returns>
+    public async Task<string> CopyImageAsync(AppVersion source, string? tag, CancellationToken stop)
+    {
+        var from = ImagePushCommand.ParseName("the release's image", source.Image);
+
+        // Whoever can write a release must not get the caller to copy the image of a third namespace.
+        if (from.Registry != ImageTag.RegistryHost || from.Repository != $"{source.Namespace}/{source.Name}")
+        {
+            return source.Image;
+        }
+
+        using var publisher =
+            await ImagePushCommand.NewPublisherAsync(Cluster, RegistryAddresses.Default, Terminal, stop);
+        var image = await publisher.ResolveAsync(from, stop);
+        var to = new ImageReference(
+            from.Registry, $"{Store.Namespace}/{Store.Name}", tag, tag is null ? image.Digest : null);
+        await publisher.PushAsync(image, to, stop);
+        return to.ToString();
+    }
+
+    /// <summary>Moves the tag <c>latest</c> to the current release, and prints the URL.</summary>
+    public async Task AnnounceAsync(AppRelease release, CancellationToken stop)
+    {
+        await CopyImageAsync((await Store.CurrentAsync(stop)).Version, "latest", stop);
+        if (release.Version.HasWeb) await AppUrl.PrintAsync(Cluster, Store.KeyOf(IngressView.Resource), Terminal, stop);
+        else Terminal.Out.WriteLine("Deployed. The app has no web process, and so no URL.");
+    }
+
+    [GeneratedRegex(@"^[a-z]([a-z0-9-]{0,30}[a-z0-9])?\z")]
+    private static partial Regex AppName();
+
+    [GeneratedRegex("[^a-z0-9]+")]
+    private static partial Regex NotInName();
+}

@@ -1,0 +1,44 @@
+namespace ControlPlane.Deploy;
+
+/// <summary>The default base image and build command of a kind of project.</summary>
+/// <param name="Command">Runs in <c>/app</c>. <c>$HOME</c> is the cache, where all four tools keep downloads.</param>
+internal sealed record BuildRecipe(string BaseImage, string Command)
+{
+    // node_modules is reused while its inputs are unchanged. Local packages and the project's own install scripts can
+    // depend on any file, so they rule that out.
+    private const string Node = """
+        key=$(node -e '
+          const fs = require("fs"), read = name => fs.existsSync(name) ? fs.readFileSync(name, "utf8") : "";
+          const inputs = ["package.json", "package-lock.json", "npm-shrinkwrap.json", ".npmrc"].map(read);
+          if (!/"(workspaces|(pre|post)?install|prepare)"\s*:|"(file:|\.\.?\/)/.test(inputs[0]))
+            console.log(require("crypto").createHash("sha256").update(inputs + process.env.BASE_IMAGE).digest("hex"))')
+        saved=$HOME/node_modules-$key.tar
+        rm -rf node_modules
+        if [ -f "$saved" ]; then echo 'Using cached node_modules'; tar xf "$saved"; else
+          if [ -f package-lock.json ]; then verb=ci; else verb=install; fi
+          npm $verb --prefer-offline --no-audit --no-fund --no-update-notifier
+          rm -f "$HOME"/node_modules-*.tar
+          if [ -n "$key" ] && [ -d node_modules ]; then
+            tar cf "$saved.$HOSTNAME" node_modules; mv "$saved.$HOSTNAME" "$saved"
+          fi
+        fi
+        if node -e 'process.exit(require("./package.json").scripts?.build ? 0 : 1)'; then
+          npm run build --no-update-notifier
+        fi
+        """;
+
+    /// <param name="files">The relative paths that go into the image.</param>
+    public static BuildRecipe? Detect(List<string> files) =>
+        files.Contains("go.mod") ? new("golang:1", "go build -o bin/ ./...")
+        : files.Find(file => !file.Contains('/') && Path.GetExtension(file) is ".csproj" or ".fsproj") is { } project
+            ? new("mcr.microsoft.com/dotnet/sdk:10.0", $"dotnet publish './{project.Replace("'", @"'\''")}' "
+                + "-o out --artifacts-path \"$TMPDIR/artifacts\" --disable-build-servers")
+        : files.Contains("requirements.txt") ? Python("-r requirements.txt")
+        : files.Contains("package.json") ? new("node:lts-slim", Node)
+        : files.Contains("pyproject.toml") ? Python(".")
+        : null;
+
+    private static BuildRecipe Python(string what) => new("python:3-slim",
+        "PYTHONUSERBASE=/app/.local PIP_BREAK_SYSTEM_PACKAGES=1 python3 -m pip install --user "
+        + $"--disable-pip-version-check --no-warn-script-location {what}");
+}

@@ -1,0 +1,132 @@
+using System.Net.WebSockets;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
+using ControlPlane.Commands;
+using ControlPlane.Platform;
+using ControlPlane.Server.Apps;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Deploy;
+
+/// <summary>Runs one command in a temporary pod, with its streams connected to the client's.</summary>
+internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal terminal, TimeSpan startTimeout)
+{
+    // The channels of v5.channel.k8s.io.
+    private const byte Input = 0, Output = 1, Error = 2, Status = 3, Resize = 4, Close = 255;
+
+    /// <summary>The size of the terminal to allocate, or null for none.</summary>
+    public (int Width, int Height)? Tty { get; init; }
+
+    /// <param name="pod">From <see cref="AppVersion.IdlePod"/>.</param>
+    /// <param name="openInput">Called once the command runs.</param>
+    /// <returns>The command's exit code.</returns>
+    public async Task<int> RunAsync(
+        JsonObject pod, string[] command, Func<Stream> openInput, Stream output, CancellationToken stop)
+    {
+        // Killed clients leave their pods behind.
+        foreach (var old in await store.ListAsync(Pod.Resource, stop))
+        {
+            if (old.As<Pod>() is not { IsFinished: true, Metadata.ControllerRef: null }) continue;
+            await store.DeleteAsync(old.Key, stop);
+        }
+
+        var key = (await store.CreateAsync(Pod.Resource, pod, stop)).Key;
+        try
+        {
+            var container = pod.Items("spec", "containers").First().Text("name");
+            var started = await ProgressIndicator.ShowAsync(terminal, $"starting pod/{key.Name}", Poll.UntilAsync(
+                async () => (await store.Client.GetAsync(key, stop)).As<Pod>(),
+                now => now.Status.Phase != "Pending" || ProcessFollower.FailureOf(now, container) is not null,
+                ProcessFollower.PollInterval / 2, startTimeout, TimeProvider.System, stop));
+            if (started.Status.Phase != "Running")
+            {
+                throw new CommandException(PrintableText.Of($"pod/{key.Name} did not start: " + (
+                    ProcessFollower.FailureOf(started, container)
+                    ?? ProcessFollower.WaitingReasonOf(started, container))));
+            }
+
+            using var socket = await ConnectAsync(key, container, command, stop);
+            var input = openInput();
+            var receiving = ReceiveAsync(socket, output, stop);
+
+            // A read of standard input cannot be canceled, so the command's exit does not wait for it.
+            await await Task.WhenAny(receiving, Task.Run(() => SendAsync(socket, input, stop), stop));
+            return await receiving;
+        }
+        catch (WebSocketException lost)
+        {
+            throw new CommandException($"the connection to pod/{key.Name} failed: {lost.Message} "
+                + "It needs the permission to create pods/exec");
+        }
+        finally
+        {
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
+            await store.DeleteAsync(key, limit.Token);
+        }
+    }
+
+    private Task<WebSocket> ConnectAsync(ResourceKey pod, string container, string[] command, CancellationToken stop)
+    {
+        var server = cluster.Connection.CurrentServer;
+        var url = $"ws{server.AbsoluteUri["http".Length..].TrimEnd('/')}/api/v1/namespaces/{pod.Namespace}/pods/"
+            + $"{pod.Name}/exec?container={container}&stdin=true&stdout=true&{(Tty is null ? "stderr" : "tty")}=true"
+            + string.Concat(command.Select(word => $"&command={Uri.EscapeDataString(word)}"));
+        return ApiSockets.ConnectAsync(cluster.Connection.Config, new(url), TimeSpan.FromSeconds(30),
+            options => options.AddSubProtocol("v5.channel.k8s.io"), stop);
+    }
+
+    private async Task SendAsync(WebSocket socket, Stream input, CancellationToken stop)
+    {
+        ValueTask WriteAsync(ReadOnlyMemory<byte> message) =>
+            socket.SendAsync(message, WebSocketMessageType.Binary, true, stop);
+        try
+        {
+            if (Tty is var (width, height))
+            {
+                var size = JsonBytes.Of(new JsonObject { ["Width"] = width, ["Height"] = height });
+                await WriteAsync((byte[])[Resize, .. size]);
+            }
+
+            var buffer = new byte[32 << 10];
+            buffer[0] = Input;
+            while (await input.ReadAsync(buffer.AsMemory(1), stop) is > 0 and var count)
+            {
+                await WriteAsync(buffer.AsMemory(0, count + 1));
+            }
+
+            await WriteAsync((byte[])[Close, Input]);
+        }
+        catch (WebSocketException)
+        {
+            // The command may exit without reading its input. The receiver reports a lost connection.
+        }
+    }
+
+    private static async Task<int> ReceiveAsync(WebSocket socket, Stream output, CancellationToken stop)
+    {
+        await using var error = Console.OpenStandardError();
+        using var status = new MemoryStream();
+        var (buffer, channel) = (new byte[64 << 10], -1);
+        while (true)
+        {
+            var part = await socket.ReceiveAsync(buffer.AsMemory(), stop);
+            if (part.MessageType == WebSocketMessageType.Close) throw new WebSocketException("It was closed early.");
+            var data = buffer.AsMemory(0, part.Count);
+            if (channel < 0 && part.Count > 0) (channel, data) = (buffer[0], data[1..]);
+            var target = channel switch { Output => output, Error => error, Status => status, _ => Stream.Null };
+            await target.WriteAsync(data, stop);
+            if (!part.EndOfMessage) continue;
+            if (status.Length > 0) break;
+            channel = -1;
+        }
+
+        var result = JsonNode.Parse(status.ToArray());
+        var exit = result.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode");
+        return result.Text("status") == "Success" ? 0
+            : int.TryParse(exit.Text("message"), out var code) ? code
+            : throw new CommandException(PrintableText.Of(result.Text("message")));
+    }
+}

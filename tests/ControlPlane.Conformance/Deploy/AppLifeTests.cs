@@ -1,0 +1,190 @@
+using System.Diagnostics;
+using System.Formats.Tar;
+using System.Net;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Conformance.Machines;
+using ControlPlane.Harness;
+using ControlPlane.Tests.Agent.Images;
+
+namespace ControlPlane.Conformance.Deploy;
+
+/// <summary>Runs as a user with <c>edit</c>, in namespaces with a quota and <c>restricted</c>, on dash.</summary>
+public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
+{
+    private const string Serve = "web: busybox httpd -f -p $PORT";
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(240);
+
+    private readonly MachinePool _pool = new() { NodeGracePeriod = "120s" };
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    public ValueTask DisposeAsync() => _pool.DisposeAsync();
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task No_request_fails_in_the_first_week_of_an_app()
+    {
+        // The image's npm starts a package source on the build pod's loopback.
+        var npm = TestImage.Text("bin/npm", "#!/bin/sh\nbusybox httpd -p 127.0.0.1:4873 -h /srv >/dev/null 2>&1\n"
+            + "exec node /usr/lib/node_modules/npm/bin/npm-cli.js --registry http://127.0.0.1:4873 \"$@\"");
+        npm.Mode = (UnixFileMode)0b111_101_101;
+        var package = TestImage.Text("srv/greeting.tgz", "");
+        package.DataStream = new MemoryStream(TestImage.Gzip(TestImage.Layer(
+            TestImage.Text("package/package.json", """{"name": "greeting", "version": "1.0.0"}"""),
+            TestImage.Text("package/index.js", "module.exports = 'hello'"))));
+        var kubectl = await StartAsync(
+            3, await CopyAsync("/usr/bin/node", "/usr/lib/node_modules/npm"), TestImage.Layer(npm, package));
+        var proxy = new IPEndPoint(IPAddress.Parse(_pool.AddressOf(1)), 443);
+        await using var ca = await Pebble.StartAsync(_pool.Scratch, new(proxy.Address, 80));
+        using var admin = new JsonCluster(_pool.KubeConfig);
+        await ca.ConfigureAsync(admin);
+
+        Write("package.json", """{"dependencies": {"greeting": "http://127.0.0.1:4873/greeting.tgz"}}""");
+        Write("Procfile", "web: cd /app && MODE=web node app.js\nconsole: node");
+        Write("Appfile.yaml", "{from: controlplane.internal/production/base, hosts: [shop.test], "
+            + "processes: {web: {replicas: 2, health: /}, console: {replicas: 0}}}");
+        await RunAsync("image push base.tar -n production");
+        await RunAsync("app config set -a shop COLOR=red");
+        var clock = Stopwatch.StartNew();
+        Assert.Contains("added 1 package", await DeployAsync("1"));
+        var first = clock.Elapsed;
+        var serial = await NewSerialAsync("shop.test", null);
+
+        using var done = new CancellationTokenSource();
+        var requests = 0;
+        var load = LoadAsync();
+        await using var logs = Start("app logs -a shop -f");
+        Assert.Equal("hello 1 red", await FetchAsync("shop.test", ca));
+        clock.Restart();
+        Assert.Matches("(?s)Deployed: https://shop.test/.*cached node_modules", await DeployAsync("2"));
+        output.WriteLine($"first deploy: {first.TotalSeconds:F1} s; second: {clock.Elapsed.TotalSeconds:F1} s");
+        await RunAsync("app config set -a shop COLOR=blue");
+        Assert.Equal("hello 2 blue", await FetchAsync("shop.test", ca));
+        await logs.WaitForLineAsync("| drained 2", Timeout);
+
+        var reachable = await ReachableAsync();
+        Assert.Contains("Rolled back", await DeployAsync("require('left-pad')", exitCode: 1));
+        Assert.Equal(reachable, await ReachableAsync());
+        Assert.Contains("Released v4", await RunAsync("app rollback -a shop"));
+        Assert.Equal("hello 2 red", await FetchAsync("shop.test", ca));
+        Assert.Equal("red\n", await RunAsync("app run -a shop -- node -p process.exitCode=7,process.env.COLOR", 7));
+
+        await RunAsync("app config set -a shop -n production COLOR=gold");
+        await RunAsync("app promote -a shop --to production --host live.test");
+        await NewSerialAsync("live.test", null);
+        Assert.Equal("hello 2 gold", await FetchAsync("live.test", ca));
+        await kubectl.OkAsync("annotate", "ingress/shop", "controlplane.dev/renew-certificate=1");
+        await NewSerialAsync("shop.test", serial);
+        await done.CancelAsync();
+        await load;
+        output.WriteLine($"{requests} requests");
+        Assert.True(requests > 50, $"only {requests} requests");
+        Assert.Equal(["dana: Roll back to v2", "dana: Set COLOR", "dana: Deploy", "dana: Deploy"],
+            JsonNode.Parse(await RunAsync("app releases -a shop -o json")).Items("items")
+                .Select(release => $"{release["user"]}: {release["description"]}"));
+
+        Task<string> DeployAsync(string version, int exitCode = 0)
+        {
+            Write("app.js", $$"""
+                const version = {{version}}, page = [require('greeting'), version, process.env.COLOR].join(' ');
+                require('http').createServer((_, response) => response.end(page)).listen(process.env.PORT);
+                process.on('SIGTERM', () => setTimeout(() => process.exit(console.log('drained', version)), 500));
+                """);
+            return RunAsync("deploy shop", exitCode);
+        }
+
+        async Task<string> ReachableAsync() => await kubectl.OkAsync("get", "replicasets,secrets", "-o", "name")
+            + await kubectl.OkAsync("get", "imagetag/shop.latest", "-o", "jsonpath={.spec.digest}");
+
+        Task<string?> NewSerialAsync(string host, string? old) =>
+            Eventually.BecomesAsync(() => ca.SerialAsync(proxy, host), now => now is not null && now != old, Timeout);
+
+        async Task LoadAsync()
+        {
+            for (; !done.IsCancellationRequested; requests++)
+            {
+                Assert.StartsWith("hello", await FetchAsync("shop.test", ca));
+            }
+        }
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "registry")]
+    public async Task Concurrent_and_killed_clients_leave_one_whole_release()
+    {
+        var kubectl = await StartAsync(1);
+        Write("Procfile", $"{Serve}\nworker: sleep 1000");
+        Write("Appfile.yaml", "{from: ../base.tar, processes: {run: {volumes: {data: {path: /data}}}}}");
+        await RunAsync("deploy shop --host shop.test");
+        Assert.Contains("already serves", await RunAsync("deploy shop --name other --host shop.test", 1));
+        await Task.WhenAll(RunAsync("app config set -a shop A=1"), RunAsync("app config set -a shop B=2"));
+        Assert.Equal("A=1\nB=2\n", await RunAsync("app config get -a shop"));
+
+        Task<string> SpecsAsync() => kubectl.OkAsync("get", "deployments,leases", "-o", "jsonpath={.items[*].spec}");
+        var before = await SpecsAsync();
+        Write("Procfile", "web: sleep 1000\nworker: sleep 999\nextra: sleep 999");
+        await using var client = Start("deploy shop");
+        await client.WaitForLineAsync("web: rolling out", Timeout);
+        client.KillHard();
+        Assert.NotEqual(before, await SpecsAsync());
+        await RunAsync("app run -a shop -- mkdir /data/kept");
+        Assert.Equal("kept\n", await RunAsync("app run -a shop -- busybox ls /data"));
+        await Eventually.BecomesAsync(SpecsAsync, now => now == before, Timeout);
+        Assert.Contains("Released v4", await RunAsync("app config unset -a shop A"));
+    }
+
+    private async Task<Kubectl> StartAsync(int nodes, params byte[][] layers)
+    {
+        var links = ((string[])["sleep", "mkdir", "rm", "mv", "tar", "sh"]).Select(name => TestImage.Link(
+            TarEntryType.SymbolicLink, $"bin/{name}", TestImage.FindBinary(name == "sh" ? "dash" : "busybox")!));
+        TestImage.Of([], [TestImage.Binaries("busybox", "dash", "tar"), TestImage.Layer([.. links]), .. layers],
+            TestImage.Gzip).Save(_pool.Scratch["base.tar"], "base");
+        Directory.CreateDirectory(_pool.Scratch["shop"]);
+        await _pool.StartAsync([.. Enumerable.Repeat("usual", nodes)]);
+        var admin = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
+        await admin.OkAsync("label", "node", "machine-1", "controlplane.dev/ingress=true");
+        foreach (var name in (string[])["production", "staging"])
+        {
+            await admin.OkAsync("create", "namespace", name);
+            await admin.OkAsync("label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted");
+            await admin.OkAsync("create", "quota", "team", "-n", name, "--hard=requests.cpu=1,requests.memory=2Gi");
+            await RunAsync($"user add dana --role edit -n {name} -o {name}.kubeconfig", kubeconfig: _pool.KubeConfig);
+        }
+
+        return await Kubectl.FindAsync(Kubectl.Newest, _pool.Scratch["staging.kubeconfig"], _pool.Scratch);
+    }
+
+    // Returns a layer with a program of this host, its libraries, and a directory.
+    private async Task<byte[]> CopyAsync(string program, string directory)
+    {
+        Assert.SkipUnless(File.Exists(program) && Directory.Exists(directory), $"{directory} is not installed");
+        var result = await BinaryProcess.RunAsync("sh", _pool.Scratch.DirectoryPath, null,
+            ["-c", "tar chf layer.tar $0 $1 $(ldd $0 | grep -o '/[^ ]*')", program, directory], Timeout);
+        Assert.True(result.ExitCode == 0, $"{result}");
+        return await File.ReadAllBytesAsync(_pool.Scratch["layer.tar"], Stop);
+    }
+
+    private async Task<string> FetchAsync(string host, Pebble ca)
+    {
+        using var http = new HttpClient(
+            new SocketsHttpHandler { UseProxy = false, SslOptions = { CertificateChainPolicy = ca.Trust } });
+        http.DefaultRequestHeaders.Host = host;
+        return await http.GetStringAsync($"https://{_pool.AddressOf(1)}/", Stop);
+    }
+
+    private void Write(string file, string content) => File.WriteAllText(_pool.Scratch[$"shop/{file}"], content);
+
+    private BinaryProcess Start(string command) => BinaryProcess.Start(
+        _pool.Scratch.DirectoryPath, [.. command.Split(' '), "--kubeconfig", "staging.kubeconfig"]);
+
+    private async Task<string> RunAsync(string command, int exitCode = 0, string kubeconfig = "staging.kubeconfig")
+    {
+        var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _pool.Scratch.DirectoryPath,
+            new Dictionary<string, string> { ["KUBECONFIG"] = kubeconfig }, command.Split(' '), Timeout);
+        output.WriteLine($"{command}: {result}");
+        Assert.Equal(exitCode, result.ExitCode);
+        return result.Output + result.Error;
+    }
+}
