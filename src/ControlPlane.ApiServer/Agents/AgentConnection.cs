@@ -138,6 +138,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             RequireOwn(hello.Nodes);
             connections.Register(this, hello.Nodes, hello.IsMore);
             if (hello.HasPing) connections.Pings.Register(this);
+            else connections.Pings.Forget(hello.Nodes);
         }
 
         if (message?.End is { } end && _responses.TryRemove(end.Id, out var log))

@@ -5,7 +5,7 @@ namespace ControlPlane.ApiServer.Agents;
 /// <inheritdoc/>
 internal sealed class AgentPings(TimeProvider time) : IAgentPings
 {
-    // By then the grace period has handled the node, or an agent without pings has taken it over.
+    // By then the grace period has handled the node.
     private static readonly TimeSpan ClosedRetention = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
@@ -28,6 +28,15 @@ internal sealed class AgentPings(TimeProvider time) : IAgentPings
         {
             Forget(connection, _open.GetValueOrDefault(connection) ?? []);
             foreach (var node in _open[connection] = [.. connection.Nodes]) _latest[node] = connection;
+        }
+    }
+
+    /// <summary>Called when an agent without pings takes over these nodes, as after a rollback.</summary>
+    public void Forget(IEnumerable<string> nodes)
+    {
+        lock (_gate)
+        {
+            foreach (var node in nodes) _latest.Remove(node);
         }
     }
 

@@ -1,5 +1,8 @@
 using System.Globalization;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Pods;
 
 namespace ControlPlane.Controllers.ReplicaSets;
@@ -14,11 +17,12 @@ internal sealed class PodRank : IComparer<Pod>
 
     private readonly Dictionary<string, int> _podsOfNode;
     private readonly DateTimeOffset _now;
+    private readonly World _world;
 
     /// <param name="pods">All active pods of the set.</param>
-    public PodRank(IEnumerable<Pod> pods, DateTimeOffset now)
+    public PodRank(IEnumerable<Pod> pods, World world)
     {
-        _now = now;
+        (_now, _world) = (world.Now, world);
         _podsOfNode = pods.Where(pod => pod.IsBound).CountBy(pod => pod.Spec.NodeName!).ToDictionary();
     }
 
@@ -28,6 +32,7 @@ internal sealed class PodRank : IComparer<Pod>
         var order = left.IsBound.CompareTo(right.IsBound);
         if (order == 0) order = PhaseOf(left).CompareTo(PhaseOf(right));
         if (order == 0) order = left.IsReady.CompareTo(right.IsReady);
+        if (order == 0 && !left.IsReady) order = IsAboutToBeReady(left).CompareTo(IsAboutToBeReady(right));
         if (order == 0) order = IsAwaitingEviction(right).CompareTo(IsAwaitingEviction(left));
         if (order == 0) order = CostOf(left).CompareTo(CostOf(right));
         if (order == 0) order = ColocatedCount(right).CompareTo(ColocatedCount(left));
@@ -36,6 +41,11 @@ internal sealed class PodRank : IComparer<Pod>
         if (order == 0) order = right.Metadata.CreationTimestamp.CompareTo(left.Metadata.CreationTimestamp);
         return order != 0 ? order : string.CompareOrdinal(right.Metadata.Name, left.Metadata.Name);
     }
+
+    // The agent of a node that was silent has yet to mark its pods ready again. They beat starting replacements.
+    private bool IsAboutToBeReady(Pod pod) => pod.IsBound
+        && pod.Status.Conditions.Find("ContainersReady")?.Status == "True"
+        && _world.Get<Node>(null, pod.Spec.NodeName!) is { IsReady: true };
 
     private bool IsAwaitingEviction(Pod pod) => PostponedEviction.TimeLeft(pod, _now) is not null;
 

@@ -55,7 +55,7 @@ internal sealed class ReplicaManager(Plan plan, World world)
         var missing = wanted - active.Count + CountToReplace(spec, active, wanted);
         if (missing < 0)
         {
-            var surplus = active.Order(new PodRank(active, world.Now)).Take(-missing).ToList();
+            var surplus = active.Order(new PodRank(active, world)).Take(-missing).ToList();
             foreach (var pod in surplus) plan.Delete(pod);
             foreach (var pod in surplus)
             {

@@ -62,6 +62,49 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
                 .Items("items")];
     }
 
+    [SlowFact(budgetSeconds: 400)]
+    public async Task An_agent_restart_a_lost_leader_a_short_hang_and_a_mass_partition_keep_the_original_pods()
+    {
+        await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "24s" };
+        await pool.StartAsync("usual", "usual");
+        using var cluster = new JsonCluster(pool.KubeConfig);
+        await DeployAsync(cluster, "web", "RollingUpdate");
+        var originals = await ReadyPodsAsync();
+
+        // The pause of the host's init process delays the restart.
+        await pool.SignalInitAsync("machine-1", "STOP");
+        await pool.OnAsync("machine-1", "kill -9 $(cat agent.pid)");
+        await UntilSilenceAsync("disconnected");
+        await pool.SignalInitAsync("machine-1", "CONT");
+        await UntilSilenceAsync("");
+        Assert.Equal(originals, await ReadyPodsAsync());
+
+        // The next leader must detect the hang, and only that. The replacement has nowhere to go.
+        await cluster.PatchAsync("/api/v1/nodes/machine-2", "spec: {unschedulable: true}");
+        pool.Servers[await pool.LeaderAsync()].KillHard();
+        await pool.OnAsync("machine-1", "kill -STOP $(cat agent.pid)");
+        await UntilSilenceAsync("unresponsive");
+        await cluster.UntilAsync(Pods, all => all.Count("items") == 3);
+        await pool.OnAsync("machine-1", "kill -CONT $(cat agent.pid)");
+        await UntilSilenceAsync("");
+        Assert.Equal(originals, await ReadyPodsAsync());
+
+        await Task.WhenAll(pool.SetLinkAsync("machine-1", isUp: false), pool.SetLinkAsync("machine-2", isUp: false));
+        var nodes = await cluster.UntilAsync("/api/v1/nodes", all => !all.Items("items").Any(IsReady));
+        Assert.Equal(["", ""], nodes.Items("items").Select(SilenceOf));
+        Assert.Equal(2, (await cluster.FindAsync(Pods)).Count("items"));
+
+        Task UntilSilenceAsync(string value) =>
+            cluster.UntilAsync("/api/v1/nodes/machine-1", node => SilenceOf(node) == value);
+
+        async Task<List<string>> ReadyPodsAsync() =>
+            [.. (await cluster.UntilAsync(Pods, all => AreTwoReady([.. all.Items("items")]))).Items("items")
+                .Select(pod => pod.Text("metadata", "uid"))];
+    }
+
+    private static string SilenceOf(JsonObject? node) => node.Items("spec", "taints")
+        .FirstOrDefault(taint => taint.Text("key") == "controlplane.dev/silent").Text("value");
+
     private static Task DeployAsync(JsonCluster cluster, string name, string strategy) =>
         cluster.CreateAsync("/apis/apps/v1/namespaces/default/deployments", $$"""
             metadata: {name: {{name}} }

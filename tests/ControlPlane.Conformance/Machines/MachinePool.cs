@@ -86,6 +86,10 @@ internal sealed class MachinePool : IAsyncDisposable
 
     public void CutPower(string machine) => _machines[machine].KillTree();
 
+    /// <summary>Signals the process that restarts a machine's agent.</summary>
+    public Task SignalInitAsync(string machine, string signal) =>
+        ShellAsync($"kill -{signal} $(ps -o pid= --ppid {_machines[machine].Id})");
+
     /// <summary>Unplugs or plugs in a machine at the switch.</summary>
     public Task SetLinkAsync(string machine, bool isUp) =>
         ShellAsync($"ip link set {Switch}-{machine.Split('-')[1]} {(isUp ? "up" : "down")}");

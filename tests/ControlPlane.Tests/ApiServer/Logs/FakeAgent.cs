@@ -27,7 +27,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
         Assert.True(code == 200, response?.ToJsonString());
     }
 
-    public static async Task<FakeAgent> ConnectAsync(ServerFixture server, string node)
+    public static async Task<FakeAgent> ConnectAsync(ServerFixture server, string node, bool hasPing = false)
     {
         var socket = new ClientWebSocket();
         socket.Options.SetRequestHeader("Authorization", "Bearer " + ServerFixture.SimulatedToken);
@@ -36,7 +36,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
             new UriBuilder(server.Address) { Scheme = "ws", Path = AgentStream.Path }.Uri, deadline.Token);
         var agent = new FakeAgent(socket);
         Assert.Equal(40, (await agent.NextAsync()).Settings?.NodeGraceSeconds);
-        await agent.SendAsync(new AgentStreamMessage { Hello = new AgentHello([node]) });
+        await agent.SendAsync(new AgentStreamMessage { Hello = new AgentHello([node]) { HasPing = hasPing } });
         return agent;
     }
 

@@ -51,6 +51,30 @@ public sealed class EarlyReplacementTests
         Assert.Empty(steps.OfType<PlanStep.Delete>());
     }
 
+    [Fact]
+    public void When_the_node_returns_replacements_that_are_still_starting_are_the_surplus()
+    {
+        var set = Parse<ReplicaSet>("""
+            metadata: {name: web, namespace: ns, uid: set}
+            spec: {replicas: 2, selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}}}
+            """);
+        var node = Parse<Node>("{metadata: {name: back}, status: {conditions: [{type: Ready, status: 'True'}]}}");
+        var world = World.Of(
+            set, node, PodOn("back", "old-1"), PodOn("back", "old-2"), PodOn("a", "new-1"), PodOn("b", "new-2"));
+        var deleted = new ReplicaSetReconciler().Reconcile(set, world).Steps.OfType<PlanStep.Delete>();
+        Assert.Equal(["new-1", "new-2"], deleted.Select(step => step.Key.Name).Order());
+
+        static Pod PodOn(string node, string name) => Parse<Pod>($$"""
+            metadata:
+              name: {{name}}
+              namespace: ns
+              labels: {app: web}
+              ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: web, uid: set, controller: true}]
+            spec: {nodeName: {{node}} }
+            status: {phase: Running, conditions: [{type: ContainersReady, status: '{{node == "back"}}'}]}
+            """);
+    }
+
     private static T Parse<T>(string yaml) where T : class, IResource<T> =>
         YamlDocuments.Read(yaml, "test")[0].Root.Deserialize(T.TypeInfo)!;
 }
