@@ -29,7 +29,10 @@ internal sealed record UsageTrace(string Path, long[] Cpu, long[] Memory)
         foreach (var (index, line) in CsvFile.ReadText(path).Split('\n').Index())
         {
             var cells = line.Split([' ', '\t', '\u00A0', ',', ';', '"', '%'], StringSplitOptions.RemoveEmptyEntries);
-            if (cells is [] or [['#', ..] or ['`', '`', '`', ..], ..]) continue;
+
+            // A spreadsheet's error value, such as #DIV/0!, is no comment. Skipping it would shift all later samples.
+            var isError = cells is ["#N/A" or ['#', .., '!' or '?'], _];
+            if (!isError && cells is [] or [['#', ..] or ['`', '`', '`', ..], ..]) continue;
             if (Array.ConvertAll(cells, CsvFile.ColumnName) is ["cpu", "mem" or "memory"]) continue;
             if (Array.ConvertAll(cells, Parse) is not [{ } usedCpu, { } usedMemory])
             {

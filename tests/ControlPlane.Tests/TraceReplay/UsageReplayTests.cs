@@ -29,6 +29,7 @@ public sealed class UsageReplayTests : IDisposable
     [InlineData("17,1 9,9", 24, "b:1: cannot read \"17,1 9,9\"")]
     [InlineData("NaN 1", 24, "b:1: cannot read")]
     [InlineData("-1 1", 24, "b:1: cannot read")]
+    [InlineData("#DIV/0!,1", 24, "b:1: cannot read")]
     [InlineData("1 1", 23, "needs at least 24")]
     [InlineData("1 1", 25, "cut all files to the same period")]
     public async Task A_malformed_trace_is_rejected(string line, int count, string message)
