@@ -77,6 +77,9 @@ public sealed record AgentOptions
     /// <summary>The node's capacity, or null to detect it from the host.</summary>
     public NodeCapacity? Capacity { get; init; }
 
+    /// <summary>Replaces the memory of the node's capacity, unless it is null.</summary>
+    public long? MemoryCapacityBytes { get; init; }
+
     /// <summary>Node labels, in addition to hostname, os and arch.</summary>
     public ImmutableDictionary<string, string> Labels { get; init; } = ImmutableDictionary<string, string>.Empty;
 

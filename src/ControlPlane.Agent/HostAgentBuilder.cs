@@ -35,7 +35,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
         var sources = CreateSourceReader(journal);
         var runtime = CreateRuntime(node, network, sources, journal);
-        node = node with { ReclaimObstacle = runtime.ReclaimObstacle };
+        node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
         var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle);
@@ -75,8 +75,8 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 recorder.Load();
                 tasks.Every("usage-history", options.UsageInterval, recorder.Sample);
                 if (runtime.ReclaimObstacle is null) tasks.Run("reclaim", reclaim.RunAsync);
-                tasks.Every("revocable-capacity", RevocableReporter.Interval,
-                    stopping => reporter.ReportAsync(reclaim.Offer, stopping));
+                tasks.Run("revocable-capacity",
+                    stopping => reporter.RunAsync(() => (reclaim.NextEviction, reclaim.Offer), stopping));
                 new EvictionManager(runner, meter, data, options.FreeMinBytes, tasks, logger).Start();
                 new StorageLimitMonitor(runner, runtime, Path.GetFullPath(data), time, tasks).Start();
                 var refresher = new VolumeRefresher(
@@ -93,6 +93,11 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
     {
         var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
         var capacity = options.Capacity ?? HostInspector.Capacity(options.DataDirectory);
+        if (options.MemoryCapacityBytes is { } bytes)
+        {
+            capacity = new(capacity.Resources.SetItem("memory", Quantity.FromBytes(bytes).ToString()));
+        }
+
         return new(name, address, capacity, HostInspector.SystemInfo(runtime, Product.Version), CreateLabels())
         {
             Taints = options.Taints,

@@ -16,11 +16,12 @@ internal sealed class CappedNode : IAsyncDisposable
     private readonly string _cgroup = $"{Hierarchy}/controlplane-benchmark-{Guid.NewGuid():n}";
     private readonly string _data;
     private readonly string _kubeConfig;
+    private readonly int _limitMebibytes;
     private BinaryProcess? _agent;
 
     public CappedNode(string name, string data, string kubeConfig, int limitMebibytes)
     {
-        (Name, _data, _kubeConfig) = (name, data, kubeConfig);
+        (Name, _data, _kubeConfig, _limitMebibytes) = (name, data, kubeConfig, limitMebibytes);
         Directory.CreateDirectory($"{_cgroup}/agent");
         File.WriteAllText($"{_cgroup}/{(IsV2 ? "memory.max" : "memory.limit_in_bytes")}", $"{limitMebibytes}M");
         var swap = $"{_cgroup}/{(IsV2 ? "memory.swap.max" : "memory.swappiness")}";
@@ -44,6 +45,7 @@ internal sealed class CappedNode : IAsyncDisposable
         $"echo $$ >{_cgroup}/agent/cgroup.procs; mount --bind {_cgroup} {Hierarchy}; exec \"$@\"", "sh",
         BinaryProcess.BinaryPath, "agent", "--kubeconfig", _kubeConfig, "--data", _data, "--name", Name,
         "--node-ip", "127.0.0.1", "--runtime", "images", "--usage-interval", "1s",
+        "--memory-capacity", $"{_limitMebibytes}Mi",
     ]);
 
     public async Task KillAgentAsync()

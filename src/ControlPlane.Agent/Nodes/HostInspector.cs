@@ -84,13 +84,9 @@ internal static class HostInspector
         return name.Length == 0 ? "node" : name;
     }
 
-    public static long MemoryAvailableKibibytes() => Math.Min(MemoryField("MemAvailable:"),
-        CgroupMemory.Root.LimitBytes is { } limit
-            ? Math.Max(0, limit - (CgroupMemory.Root.UnreclaimableBytes ?? 0)) / 1024 : long.MaxValue);
+    public static long MemoryAvailableKibibytes() => MemoryField("MemAvailable:");
 
-    /// <summary>Returns the host's memory, or the limit of the cgroup that contains the node if it is lower.</summary>
-    public static long MemoryKibibytes() =>
-        Math.Min(MemoryField("MemTotal:"), (CgroupMemory.Root.LimitBytes ?? long.MaxValue) / 1024);
+    public static long MemoryKibibytes() => MemoryField("MemTotal:");
 
     private static long MemoryField(string name)
     {

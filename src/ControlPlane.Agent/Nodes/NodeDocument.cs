@@ -16,6 +16,9 @@ internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Ca
     /// <summary>Why the node cannot protect regular pods from borrowers, or null if it can.</summary>
     public string? ReclaimObstacle { get; init; }
 
+    /// <summary>The condition's transition time: a restart can add or change it while the node stays ready.</summary>
+    public DateTimeOffset? ReclaimProbedAt { get; init; }
+
     /// <summary>Whether the node is simulated and runs no real containers.</summary>
     public bool IsSimulated => Labels.ContainsKey(Node.SimulatedLabel);
 }
@@ -110,7 +113,7 @@ internal static class NodeDocument
         // Tools expect Ready to be the last condition.
         status["conditions"]!.AsArray().Insert(0, limited);
         var reclaim = Condition("ReclaimUnavailable", node.ReclaimObstacle is not null, "CannotIsolateBorrowers",
-            "CanIsolateBorrowers", "the node can lend idle requests", now, since);
+            "CanIsolateBorrowers", "the node can lend idle requests", now, node.ReclaimProbedAt ?? since);
         if (node.ReclaimObstacle is { } why) reclaim["message"] = $"the node offers no revocable capacity: {why}";
         status["conditions"]!.AsArray().Insert(1, reclaim);
         return status;

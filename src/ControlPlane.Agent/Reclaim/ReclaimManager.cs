@@ -23,10 +23,13 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     private static readonly TimeSpan PressureInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
 
-    // Borrowers are evicted this much earlier than regular pods: 5% of the memory, and at most 1 GiB.
-    private readonly long _marginBytes = Math.Min(allocatable["memory"].Value / 20, 1 << 30);
+    // The memory at which the OOM killer acts. It can differ from what the node reports.
+    private readonly long _totalBytes =
+        Math.Min(HostInspector.MemoryKibibytes() * 1024, CgroupMemory.Root.LimitBytes ?? long.MaxValue);
+
     private readonly HashSet<string> _evicted = [];
     private volatile RevocableCapacity? _offer;
+    private TaskCompletionSource _eviction = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _round;
     private long _withheldUntilRound;
     private int _starvedRounds;
@@ -34,6 +37,9 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
 
     /// <summary>What the node can lend now, or null. Thread-safe.</summary>
     public RevocableCapacity? Offer => _offer;
+
+    /// <summary>Completes when an eviction has withdrawn the offer. Read it before <see cref="Offer"/>.</summary>
+    public Task NextEviction => Volatile.Read(ref _eviction).Task;
 
     private IEnumerable<PodActor> Live => runner.Actors.Where(actor => actor.State is { IsOver: false });
 
@@ -63,15 +69,20 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
 
     private void RelievePressure()
     {
-        var availableBytes = HostInspector.MemoryAvailableKibibytes() * 1024;
+        var availableBytes = AvailableBytes();
         if (SpareBytes(availableBytes) is not (< 0 and var spareBytes)) return;
         Evict(BorrowerVictims.ForMemory(Borrowers(), -spareBytes),
             $"the node was low on memory, with {availableBytes >> 20} MiB available");
     }
 
-    // The clamp keeps a huge threshold from overflowing.
+    private static long AvailableBytes() => Math.Min(HostInspector.MemoryAvailableKibibytes() * 1024,
+        CgroupMemory.Root is { LimitBytes: { } limit, UnreclaimableBytes: { } used }
+            ? Math.Max(0, limit - used) : long.MaxValue);
+
+    // Borrowers are evicted earlier than regular pods, by 5% of the memory and at most 1 GiB. The clamp keeps a huge
+    // threshold from overflowing.
     private long SpareBytes(long availableBytes) =>
-        availableBytes - _marginBytes - Math.Min(freeMinBytes, long.MaxValue / 4);
+        availableBytes - Math.Min(_totalBytes / 20, 1 << 30) - Math.Min(freeMinBytes, long.MaxValue / 4);
 
     private void Forecast()
     {
@@ -100,17 +111,18 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
         }
 
         // Processes outside pods use memory too. The scheduler adds the unrequested memory to the offer.
-        var usableBytes = SpareBytes(HostInspector.MemoryAvailableKibibytes() * 1024) + borrowedBytes;
+        var usableBytes = SpareBytes(AvailableBytes()) + borrowedBytes;
         _offer = _round < _withheldUntilRound || usableBytes <= 0 ? null
             : new(cpu.Idle, Math.Clamp(usableBytes - (totalBytes - memory.Requested), 0, memory.Idle) >> 20 << 20, now);
     }
 
     private void Protect(PodActor actor, Pod pod)
     {
+        var node = new Dictionary<string, Quantity> { ["memory"] = Quantity.FromBytes(_totalBytes) };
         foreach (var (index, attempt) in actor.Running())
         {
             runtime.CgroupOf(pod, index, attempt)?.LowerOomScore(
-                ContainerResources.OwnerOomScoreOf(pod, pod.Spec.ContainerAt(index), allocatable));
+                ContainerResources.OwnerOomScoreOf(pod, pod.Spec.ContainerAt(index), node));
         }
     }
 
@@ -131,15 +143,16 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
         foreach (var actor in victims.Select(victim => runner.Find(victim.Pod.Metadata.Uid)).OfType<PodActor>())
         {
             if (!_evicted.Add(actor.Uid)) continue;
+
+            // Otherwise the replacement would be placed here again.
+            (_offer, _withheldUntilRound) = (null, _round + NodeForecast.SamplesPerPeriod);
+            Interlocked.Exchange(ref _eviction, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
             logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
             var eviction = PodInput.Stop.Revocation(cause);
             runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
 
             // Do not wait for a pod worker, all of which may be busy.
             foreach (var cgroup in CgroupsOf(actor)) cgroup.KillAndReleaseMemory();
-
-            // Otherwise the replacement would be placed here again.
-            (_offer, _withheldUntilRound) = (null, _round + NodeForecast.SamplesPerPeriod);
         }
     }
 }

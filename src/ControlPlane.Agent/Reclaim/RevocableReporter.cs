@@ -20,9 +20,7 @@ internal sealed class RevocableReporter(IResourceClient client, string nodeName,
     // Smaller changes are noise, however little is offered.
     private const long CpuStepMilli = 50, MemoryStepBytes = 32 << 20;
 
-    /// <summary>How often to call <see cref="ReportAsync"/>.</summary>
-    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
 
     private readonly InformerGroup _informers = new(client, time);
@@ -41,6 +39,18 @@ internal sealed class RevocableReporter(IResourceClient client, string nodeName,
             before - now > Math.Max(step, before / 10) || now - before > Math.Max(step, before);
         return age >= RevocableCapacity.RefreshInterval || Differs(reported.CpuMilli, offer.CpuMilli, CpuStepMilli)
             || Differs(reported.MemoryBytes, offer.MemoryBytes, MemoryStepBytes);
+    }
+
+    /// <summary>Reports periodically, and at once after an eviction, before its replacement is scheduled.</summary>
+    public async Task RunAsync(
+        Func<(Task NextEviction, RevocableCapacity? Offer)> read, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            var (eviction, offer) = read();
+            await ReportAsync(offer, cancellationToken);
+            await Task.WhenAny(eviction, Task.Delay(Interval, time, cancellationToken));
+        }
     }
 
     /// <param name="offer">Null to offer nothing.</param>

@@ -43,7 +43,8 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
             {
                 if (_runtime.SessionOf(actor.Pod, index, attempt) is { } pid && now.Sessions.ContainsKey(pid))
                 {
-                    containers.Add(new(actor.Pod.Spec.ContainerAt(index).Name, UsageOf(pid, before, now)));
+                    var bytes = _runtime.CgroupOf(actor.Pod, index, attempt)?.Memory.WorkingSetBytes;
+                    containers.Add(new(actor.Pod.Spec.ContainerAt(index).Name, UsageOf(pid, before, now, bytes)));
                 }
             }
 
@@ -57,12 +58,13 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     public ValueTask DisposeAsync() => _timer.DisposeAsync();
 
     /// <summary>Returns a session's usage between two samples, or since its start if it started in between.</summary>
-    internal static ResourceUsage UsageOf(int session, HostSample before, HostSample now)
+    /// <param name="workingSetBytes">From its cgroup. Without it, shared pages count once for each process.</param>
+    internal static ResourceUsage UsageOf(int session, HostSample before, HostSample now, long? workingSetBytes = null)
     {
         var used = now.Sessions[session];
         var usage = before.Sessions.TryGetValue(session, out var earlier) && earlier.Started == used.Started
-            ? Average(used.Cpu - earlier.Cpu, now.At - before.At, used.MemoryBytes)
-            : Average(used.Cpu, now.At - used.Started, used.MemoryBytes);
+            ? Average(used.Cpu - earlier.Cpu, now.At - before.At, workingSetBytes ?? used.MemoryBytes)
+            : Average(used.Cpu, now.At - used.Started, workingSetBytes ?? used.MemoryBytes);
         return usage with { CpuSeconds = used.Cpu.TotalSeconds };
     }
 

@@ -59,6 +59,10 @@ internal static class AgentFlags
             + "(registry.lan:5000=http://registry.lan:5000).",
         RegistryAddresses.Parse);
 
+    public static readonly Setting<long> MemoryCapacity = Table.Bytes(
+        "memory-capacity", "Memory that pods can request (default: the host's). In a container, pass its limit.",
+        min: "64Mi");
+
     public static readonly Setting<TimeSpan> UsageInterval = Table.Duration(
         "usage-interval", "Time between samples of the usage history. A pod lends idle requests after 30 samples.",
         byDefault: "10s", min: "1s", max: "10s");

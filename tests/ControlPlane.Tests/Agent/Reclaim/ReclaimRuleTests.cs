@@ -87,6 +87,18 @@ public sealed class ReclaimRuleTests
         Assert.Equal(10, versions.Count);
         Assert.Equal(800, await ReportAsync(800));
         Assert.Null(await ReportAsync(0));
+
+        // The clock stands still, so only the eviction can wake the reporter.
+        using var stopping = new CancellationTokenSource();
+        TaskCompletionSource first = new(), next = new();
+        var running = reporter.RunAsync(() => first.Task.IsCompleted
+            ? (next.Task, null) : (first.Task, new RevocableCapacity(900, 0, time.GetUtcNow())), stopping.Token);
+        await TestAgent.UntilAsync(() => Reported() == 900, () => "the offer is made");
+        first.SetResult();
+        await TestAgent.UntilAsync(() => Reported() is null, () => "the offer is withdrawn");
+        await stopping.CancelAsync();
+        await running;
+
         Assert.Equal(700, await ReportAsync(700));
         api.Delete(ClusterFeature.Key, new());
         await UntilReportedAsync(null);
@@ -97,8 +109,10 @@ public sealed class ReclaimRuleTests
         async Task<long?> ReportAsync(long milli)
         {
             await reporter.ReportAsync(new(milli, 0, time.GetUtcNow()), default);
-            return RevocableCapacity.Of(api.Find(node.Key)!.As<Node>())?.CpuMilli;
+            return Reported();
         }
+
+        long? Reported() => RevocableCapacity.Of(api.Find(node.Key)!.As<Node>())?.CpuMilli;
     }
 
     [Fact]
@@ -120,6 +134,15 @@ public sealed class ReclaimRuleTests
         Assert.Contains($"the node offers no revocable capacity: {why}", node.ToJsonString());
         var rejection = await new PodAdmitter(new TestApi(), "n1", why).AdmitAsync(new(PodOf("b", Revocable)), default);
         Assert.EndsWith(why, rejection?.Message);
+    }
+
+    [Fact]
+    public void The_condition_has_a_transition_time_when_an_upgrade_adds_it_to_a_ready_node()
+    {
+        var node = Identity with { ReclaimProbedAt = DateTimeOffset.UnixEpoch };
+        var pressure = new NodePressure(false, false, "");
+        var patch = NodeDocument.StatusPatch(node, pressure, pressure, default, readySince: null);
+        Assert.Equal("1970-01-01T00:00:00Z", (string?)patch["status"]!["conditions"]![1]!["lastTransitionTime"]);
     }
 
     [Fact]

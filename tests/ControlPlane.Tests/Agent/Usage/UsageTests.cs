@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Tests.Agent.Streams;
 using static ControlPlane.Tests.Agent.TestAgent;
@@ -63,6 +64,23 @@ public sealed class UsageTests
         Assert.Equal("main", Assert.Single(pod.Containers).Name);
         Assert.NotEqual("0", pod.Containers[0].Usage.Memory);
         Assert.Empty((await RequestUsageAsync(stream, "another")).Nodes);
+    }
+
+    [Fact]
+    public async Task Memory_that_forked_workers_share_counts_once()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can make cgroups");
+        using var streams = new FakeStreams();
+        await using var agent = new TestAgent(change: streams.Attach);
+        await agent.Host.StartAsync(default);
+        agent.Api.AddPod(
+            "a", Sh("perl -e '$m = q(x); $m x= 30 << 20; fork and fork and syswrite STDOUT, q(up); sleep 600'"));
+        await agent.UntilAsync("a", "Running");
+        await UntilAsync(() => agent.Log("a").Contains("up", StringComparison.Ordinal), () => agent.Dump("a"));
+        using var stream = await streams.NextAsync();
+        _ = await FakeStreams.ReceiveAsync(stream);
+        var usage = Assert.Single((await RequestUsageAsync(stream, null)).Pods).Containers[0].Usage;
+        Assert.InRange(Quantity.Parse(usage.Memory).Value >> 20, 30, 50);
     }
 
     [Fact]
