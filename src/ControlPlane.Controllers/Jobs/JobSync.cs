@@ -18,6 +18,9 @@ namespace ControlPlane.Controllers.Jobs;
 /// </remarks>
 internal sealed class JobSync
 {
+    /// <summary>Such a Job neither creates nor deletes pods until its running pods have exited.</summary>
+    public const string StoppingAnnotation = "controlplane.dev/stopping";
+
     private readonly Job _job;
     private readonly World _world;
     private readonly IReadOnlyList<Pod> _pods;
@@ -47,8 +50,11 @@ internal sealed class JobSync
 
     private bool IsSuspended => Spec.Suspend == true;
 
+    public static bool IsStopping(Job job) => job.Metadata.Annotations?.ContainsKey(StoppingAnnotation) == true;
+
     public Plan Decide()
     {
+        if (IsStopping(_job) && _counts.Active.Any(pod => pod.Status.StartTime is not null)) return _plan;
         var hasResumed = !IsSuspended && _conditions.IsTrue("Suspended");
         if (!IsSuspended && (_startTime is null || hasResumed)) _startTime = _world.Now;
 

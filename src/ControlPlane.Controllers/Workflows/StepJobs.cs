@@ -49,10 +49,11 @@ internal static class StepJobs
         {
             pod.Metadata().SetTexts("finalizers", [.. pod.Texts("metadata", "finalizers"), Finalizer]);
             var main = pod.Items("spec", "containers").First();
-            // Host processes lack the default path.
+            // Host processes lack the default path. Their /tmp is private, whereas a mount point elsewhere would be
+            // shared by all agents of the host, and removed by one while the pods of another use it.
             if (main.Text("terminationMessagePath") is "" or "/dev/termination-log")
             {
-                main["terminationMessagePath"] = "/run/workflow-outputs";
+                main["terminationMessagePath"] = "/tmp/.workflow/outputs";
             }
 
             variables = [.. variables, ("WORKFLOW_OUTPUTS", main.Text("terminationMessagePath"))];

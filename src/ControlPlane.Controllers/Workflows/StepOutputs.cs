@@ -21,7 +21,7 @@ internal static class StepOutputs
         if (Encoding.UTF8.GetByteCount(file) > limit) throw TooLarge("its outputs", limit);
         if (file.AsSpan().ContainsAny('\0', '\uFFFD')) throw Invalid("is not UTF-8 text; encode binary data in base64");
         var outputs = ImmutableDictionary.CreateBuilder<string, string>();
-        foreach (var (name, value) in Parse(file.Split('\n')))
+        foreach (var (name, value) in Parse(file.TrimStart('\uFEFF').Split('\n')))
         {
             if (!step.Outputs.Contains(name)) throw Invalid($"sets \"{Excerpt.Of(name, 63)}\"; declare it in outputs");
             if (!outputs.TryAdd(name, value)) throw Invalid($"sets {name} twice; write each output once");
@@ -42,6 +42,7 @@ internal static class StepOutputs
     {
         for (var index = 0; index < lines.Length; index++)
         {
+            if (lines[index].EndsWith('\r')) throw Invalid($"has CRLF at line {index + 1}; end lines with LF alone");
             if (lines[index].Split("<<", 2) is [var block, var delimiter] && !block.Contains('='))
             {
                 var end = Array.IndexOf(lines, delimiter, index + 1);

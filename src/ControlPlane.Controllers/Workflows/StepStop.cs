@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Jobs;
 
 namespace ControlPlane.Controllers.Workflows;
 
@@ -12,19 +13,21 @@ internal static class StepStop
 {
     public static void Stop(Plan plan, Job job, World world)
     {
-        var running = world.OwnedBy<Pod>(job).Where(pod => pod.IsAlive && pod.Status.StartTime is not null).ToList();
-        // Otherwise the first pod to stop could fail the Job.
-        if (running.Count > 1 && job.Spec.BackoffLimit != int.MaxValue)
+        if (!JobSync.IsStopping(job))
         {
-            plan.Patch(job, new() { ["spec"] = new JsonObject { ["backoffLimit"] = int.MaxValue } });
+            var annotations = new JsonObject { [JobSync.StoppingAnnotation] = "true" };
+            plan.Patch(job, new()
+            {
+                ["metadata"] = new JsonObject { ["annotations"] = annotations },
+                ["spec"] = new JsonObject { ["activeDeadlineSeconds"] = 0, ["suspend"] = false },
+            });
+            return;
         }
 
-        foreach (var pod in running.Where(pod => pod.Spec.ActiveDeadlineSeconds != 1))
+        foreach (var pod in world.OwnedBy<Pod>(job))
         {
+            if (pod is not { IsAlive: true, Status.StartTime: not null, Spec.ActiveDeadlineSeconds: not 1 }) continue;
             plan.Patch(pod, new() { ["spec"] = new JsonObject { ["activeDeadlineSeconds"] = 1 } });
         }
-
-        if (running.Count > 0 || job.Spec is { ActiveDeadlineSeconds: 0, Suspend: not true }) return;
-        plan.Patch(job, new() { ["spec"] = new JsonObject { ["activeDeadlineSeconds"] = 0, ["suspend"] = false } });
     }
 }

@@ -312,6 +312,11 @@ internal sealed class ProcessRuntime : IHostRuntime
             throw new CannotRunException($"workingDir {workingDirectory} does not exist on the node");
         }
 
+        if (!Sandbox.IsPossible)
+        {
+            TerminationMessages.Redirect(environment, specification, directory.Stem(specification.Name, attempt));
+        }
+
         var command = CommandLine.Resolve(specification, environment, workingDirectory);
         var runAs = RunAs.Of(pod, specification);
         if (runAs is not null) command.InsertRange(0, runAs.Prefix);

@@ -27,6 +27,16 @@ internal static class TerminationMessages
         return all;
     }
 
+    /// <summary>Gives a workflow step the file's own path, for an agent that cannot mount it (ADR 139).</summary>
+    public static void Redirect(Dictionary<string, string> environment, Container container, string stem)
+    {
+        const string variable = "WORKFLOW_OUTPUTS";
+        if (environment.TryGetValue(variable, out var path) && path == container.TerminationMessagePath)
+        {
+            environment[variable] = FileOf(stem);
+        }
+    }
+
     /// <summary>Adds the termination message to a container exit. Returns other inputs unchanged.</summary>
     public static PodInput AddTo(PodInput input, Pod pod, PodDirectory directory)
     {

@@ -1,4 +1,6 @@
+using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
@@ -6,6 +8,8 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Commands.Objects;
+using ControlPlane.Controllers.Jobs;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Controllers.Workflows;
 
@@ -37,7 +41,7 @@ public sealed partial class WorkflowTests
     public async Task Each_retry_repeats_only_the_failed_item()
     {
         Create(WorkflowRun.Resource, Pipeline);
-        await EchoItemsAsync("v=[1,2,3]", failing: "r-each-1-i1");
+        await EchoItemsAsync("\uFEFFv=[1,2,3]", failing: "r-each-1-i1");
         _started.Clear();
         foreach (var attempt in (int[])[2, 3])
         {
@@ -62,9 +66,60 @@ public sealed partial class WorkflowTests
         Assert.Equal(("Succeeded", "[]"), (Run.Status.Phase, _merged));
     }
 
+    [Fact]
+    public async Task A_stopped_Job_neither_replaces_nor_deletes_pods_while_one_is_slow_to_exit()
+    {
+        Create(WorkflowRun.Resource, "steps: [{name: a, job: {completionMode: Indexed, completions: 6, parallelism: 2,"
+            + " backoffLimitPerIndex: 0, template: {spec: {containers: [{name: c, image: i}]}}}}]");
+        await SyncAsync();
+        var pods = _api.All<Pod>().Select(pod => new ResourceKey(Pod.Resource, "ns", pod.Metadata.Name)).ToList();
+        Assert.Equal(2, pods.Count);
+        pods.ForEach(pod =>
+            _api.Patch(pod, Parse("status: {phase: Running, startTime: '2026-01-01T00:00:00Z'}"), "status"));
+        _api.Patch(RunKey, Parse("spec: {stoppedAttempt: 1}"));
+        foreach (var pod in pods)
+        {
+            await SyncAsync();
+            Assert.Equal([1L, 1L], _api.All<Pod>().Select(one => one.Spec.ActiveDeadlineSeconds));
+            _api.Patch(pod, Parse("status: {phase: Failed}"), "status");
+        }
+
+        await SyncAsync();
+        Assert.Equal("Stopped", Run.Status.Steps[0].Reason);
+        Assert.Equal([false, false], _api.All<Pod>().Select(pod => pod.Metadata.IsBeingDeleted));
+
+        async Task SyncAsync()
+        {
+            for (var before = -1L; before != _api.Revision;)
+            {
+                before = _api.Revision;
+                await ConvergeAsync();
+                await ReconcileAsync(new JobReconciler());
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Outputs_need_neither_a_mount_point_on_the_host_nor_a_mount_namespace()
+    {
+        Create(WorkflowRun.Resource, Pipeline);
+        await ConvergeAsync();
+        var pod = new Pod { Spec = Assert.Single(_api.All<Job>()).Spec.Template.Spec };
+        var container = pod.Spec.Containers[0];
+        using var scratch = new Scratch();
+        var directory = new PodDirectory(scratch.DirectoryPath, "uid");
+        var stem = directory.PrepareRun(container.Name, 0);
+        Assert.Empty(Sandbox.Of(directory, container, TerminationMessages.AddMount([], container, stem), []).OnHost);
+
+        var environment = container.Env.ToDictionary(variable => variable.Name, variable => variable.Value!);
+        TerminationMessages.Redirect(environment, container, stem);
+        Assert.Equal(TerminationMessages.AddMount([], container, stem)[0].Source, environment["WORKFLOW_OUTPUTS"]);
+    }
+
     [Theory]
     [InlineData("", 0, "InvalidOutputs", "lacks v")]
     [InlineData("v=1\nv=2", 0, "InvalidOutputs", "twice")]
+    [InlineData("v=[1]\r\n", 0, "InvalidOutputs", "CRLF at line 1")]
     [InlineData("w=1", 0, "InvalidOutputs", "declare it")]
     [InlineData("v<<END\n1", 0, "InvalidOutputs", "open block")]
     [InlineData("v=1\n2", 0, "InvalidOutputs", "line 2")]
