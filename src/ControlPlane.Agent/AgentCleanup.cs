@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Cri;
@@ -51,6 +52,7 @@ public static class AgentCleanup
         // Loading the mount points releases those of dead runs.
         _ = new MountPoints(data, isLive: _ => false);
         if (Rootless.IsActive) return;
+        KubeletDirectory.Find(data)?.Release();
         new ImageStore(data, time).UnmountTmpfs();
         NetworkCleanup.Run(data);
         ControlGroup.RemoveParent();

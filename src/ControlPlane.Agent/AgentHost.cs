@@ -119,6 +119,7 @@ public sealed class AgentHost : IAsyncDisposable
             {
                 await _runner.StopAllAsync(cancellationToken);
                 runtime.ReleaseAll();
+                _parts.Release?.Invoke();
             }
             catch (OperationCanceledException)
             {
@@ -159,6 +160,7 @@ public sealed class AgentHost : IAsyncDisposable
         if (_parts.Network is { } network) await network.ReadRangesAsync(stopping);
         _tasks.RunCritical("pod-informer", _pods.RunAsync);
         _volumes.Start(_tasks);
+        _parts.Serve?.Invoke();
         _parts.Network?.Start(_tasks);
         await _pods.WhenSynced(stopping);
         _parts.Recovered?.Confirm(_pods.Cache.All().Select(pod => pod.Uid).ToHashSet());

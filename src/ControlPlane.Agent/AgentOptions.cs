@@ -59,6 +59,12 @@ public sealed record AgentOptions
     /// <summary>The containerd socket for <see cref="AgentRuntime.Oci"/>, or null for the default path.</summary>
     public string? ContainerdSocket { get; init; }
 
+    /// <summary>
+    /// The directory for node plug-ins, absolute or relative to <see cref="DataDirectory"/>. Null for
+    /// <c>/var/lib/kubelet</c> if that is available.
+    /// </summary>
+    public string? KubeletDirectory { get; init; } = Plugins.KubeletDirectory.PrivateName;
+
     /// <summary>The number of nodes to simulate.</summary>
     public int SimulatedNodes { get; init; } = 1;
 

@@ -33,6 +33,12 @@ internal sealed record AgentParts(
     /// <summary>Starts the work that does not wait for the API.</summary>
     public Action? Start { get; init; }
 
+    /// <summary>Starts the work that waits until the node is registered.</summary>
+    public Action? Serve { get; init; }
+
+    /// <summary>Releases what the agent holds on the host, after all pods have stopped.</summary>
+    public Action? Release { get; init; }
+
     public static StatusWriter CreateStatusWriter(
         AgentOptions options, DeadlineQueue deadlines, IContainerRuntime runtime, ImmutableArray<NodeIdentity> nodes) =>
         new(options.Client, deadlines, options.Time, runtime.Scheme, nodes[0].Address, runtime.AddressOf,

@@ -4,6 +4,7 @@ using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Reclaim;
@@ -24,6 +25,9 @@ namespace ControlPlane.Agent;
 internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor tasks)
 {
     private readonly KnownServers _servers = new(options.Servers, options.DataDirectory, options.OnServersKnown);
+    private readonly KubeletDirectory _kubelet = KubeletDirectory.Acquire(
+        options.DataDirectory, options.KubeletDirectory, Rootless.IsActive ? null : KubeletDirectory.Standard);
+
     private ApiRelay? _relay;
     private DateTimeOffset? _registeredAt;
 
@@ -34,7 +38,15 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var journal = new PodEventRecorder(client, time, name, logger);
         var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
         var sources = CreateSourceReader(journal);
-        var runtime = CreateRuntime(node, network, sources, journal);
+        List<IPluginHandler> plugins = [];
+        NodeInterface[] interfaces =
+        [
+            NodeInterface.Csi(null),
+            NodeInterface.Devices(null),
+            NodeInterface.Logs(null),
+        ];
+        var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal);
+        var runtime = CreateRuntime(node, network, sources, dependencies, journal);
         node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
@@ -66,6 +78,8 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 admitter.OnNodeChanged(latest);
                 reporter.OnNodeChanged(latest);
             },
+            Serve = new PluginWatcher(_kubelet.PluginsRegistry, plugins, journal, tasks, time).Start,
+            Release = _kubelet.Release,
             Start = () =>
             {
                 _relay?.Resume();
@@ -116,14 +130,16 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
     }
 
     private IHostRuntime CreateRuntime(
-        NodeIdentity node, HostNetworking network, ISourceReader sources, IPodEventRecorder journal) =>
+        NodeIdentity node, HostNetworking network, ISourceReader sources, ContainerDependencies dependencies,
+        IPodEventRecorder journal) =>
         options.Runtime == AgentRuntime.Oci
             ? new OciRuntime(
-                options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(node), sources, journal, tasks,
-                network, options.Time, options.LogSizeMaxBytes, CreateRegistryInvoker())
+                options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(node), sources, dependencies,
+                journal, tasks, network, options.Time, options.LogSizeMaxBytes, CreateRegistryInvoker())
             : new ProcessRuntime(
-                options.DataDirectory, options.HiddenDirectories, () => GetHostInfo(node), sources, tasks,
-                options.Time, options.LogSizeMaxBytes, CreateImageContainers(sources, journal), network);
+                options.DataDirectory, [.. options.HiddenDirectories, _kubelet.Root], () => GetHostInfo(node),
+                dependencies, tasks, options.Time, options.LogSizeMaxBytes, CreateImageContainers(sources, journal),
+                network);
 
     private HostInfo GetHostInfo(NodeIdentity node)
     {

@@ -209,6 +209,9 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
         // Test pods run as host processes. A test that needs images passes --runtime, which takes precedence.
         start.Environment["CONTROLPLANE_RUNTIME"] = "process";
+
+        // Leave the host's /var/lib/kubelet alone.
+        start.Environment["CONTROLPLANE_KUBELET_DIR"] = "kubelet";
         foreach (var (name, value) in environment ?? new Dictionary<string, string>()) start.Environment[name] = value;
         return start;
     }

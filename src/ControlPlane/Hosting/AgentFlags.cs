@@ -37,6 +37,11 @@ internal static class AgentFlags
     public static readonly Setting<string> Data = Table.Text(
         "data", "DIR", "Directory for pods, logs and state. One per agent.", byDefault: ".controlplane-agent");
 
+    public static readonly Setting<string> KubeletDirectory = Table.Text(
+        "kubelet-dir", "DIR",
+        "Directory for the sockets and mounts of CSI drivers and device plug-ins, absolute or relative to the agent's "
+            + "data directory (default: /var/lib/kubelet, or `kubelet` without root or if that is taken).");
+
     public static readonly Setting<ImmutableDictionary<string, string>> Labels = Table.Add(
         "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.",
         NodeFlagParser.ParseLabels);

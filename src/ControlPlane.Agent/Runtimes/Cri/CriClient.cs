@@ -1,10 +1,8 @@
 using System.Globalization;
-using System.Net.Sockets;
 using ControlPlane.Agent.Images.Registries;
-using ControlPlane.Client.Http;
+using ControlPlane.Agent.Linux;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 using Grpc.Core;
 using Grpc.Net.Client;
 
@@ -26,12 +24,7 @@ internal sealed class CriClient : IImageSource, IDisposable
     public CriClient(string socket)
     {
         _socket = socket;
-        _channel = GrpcChannel.ForAddress("http://localhost", new()
-        {
-            HttpHandler = HttpHandlers.Create(
-                ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct, handler => handler.ConnectCallback = ConnectAsync),
-            DisposeHttpClient = true,
-        });
+        _channel = UnixGrpc.Open(socket);
         (Runtime, _images) = (new(_channel), new(_channel));
     }
 
@@ -101,21 +94,6 @@ internal sealed class CriClient : IImageSource, IDisposable
     }
 
     public void Dispose() => _channel.Dispose();
-
-    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext _, CancellationToken cancellationToken)
-    {
-        var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        try
-        {
-            await socket.ConnectAsync(new UnixDomainSocketEndPoint(_socket), cancellationToken);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    }
 }
 
 /// <summary>A CRI call failed or got no response.</summary>

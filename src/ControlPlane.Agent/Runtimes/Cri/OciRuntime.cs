@@ -43,7 +43,7 @@ internal sealed class OciRuntime : IHostRuntime
     /// <param name="network">Disposed by the runtime.</param>
     /// <param name="tasks">Runs the polling. Dispose it before the runtime.</param>
     public OciRuntime(string? socket, string data, Func<HostInfo> node, ISourceReader sources,
-        IPodEventRecorder journal, TaskSupervisor tasks,
+        ContainerDependencies dependencies, IPodEventRecorder journal, TaskSupervisor tasks,
         HostNetworking network, TimeProvider time, long logSizeMaxBytes, HttpMessageInvoker registries)
     {
         (_data, _node, _network, _time, _journal) = (Path.GetFullPath(data), node, network, time, journal);
@@ -52,7 +52,7 @@ internal sealed class OciRuntime : IHostRuntime
         _sandboxes = new(_cri, _configs, _data);
         _runs = new(_cri, _configs, new(tasks, time, logSizeMaxBytes), time);
         _images = new(new ClusterRegistryRelay(_cri, registries), sources, journal, time);
-        _dependencies = new(_data, sources);
+        _dependencies = dependencies;
         Access = new CriContainerAccess(
             _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
         Directory.CreateDirectory(PodDirectory.Root(_data));

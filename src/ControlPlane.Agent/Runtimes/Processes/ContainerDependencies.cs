@@ -1,4 +1,5 @@
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
@@ -10,7 +11,8 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 
 /// <summary>Resolves a container's environment and volumes, for any runtime.</summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
-internal sealed class ContainerDependencies(string data, ISourceReader reader)
+internal sealed class ContainerDependencies(
+    string data, ISourceReader reader, IReadOnlyList<NodeInterface> interfaces, IPodEventRecorder events)
 {
     private readonly VolumeDirectories _volumes = new(data);
 
@@ -47,7 +49,7 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
         {
             paths[volume.Name] = volume switch
             {
-                { HostPath: { } host } => HostPaths.Prepare(volume.Name, host),
+                { HostPath: { } host } => PrepareHostPath(pod, container, volume.Name, host),
                 { EmptyDir: not null } => volumes.CreateEmptyDir(volume),
                 _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources,
                     (await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken)).Files),
@@ -60,6 +62,16 @@ internal sealed class ContainerDependencies(string data, ISourceReader reader)
         }
 
         return (environment, volumes.Bind(container, paths, environment));
+    }
+
+    private string PrepareHostPath(Pod pod, Container container, string volume, HostPathSource host)
+    {
+        foreach (var warning in interfaces.Select(one => one.WarningFor(host.Path)).OfType<string>())
+        {
+            events.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "InterfaceNotServed", warning);
+        }
+
+        return HostPaths.Prepare(volume, host);
     }
 
     private static bool CanMountTokenOnHost(Pod pod)

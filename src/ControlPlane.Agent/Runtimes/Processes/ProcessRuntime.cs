@@ -51,9 +51,9 @@ internal sealed class ProcessRuntime : IHostRuntime
     /// Networking for containers. If null, they use the host's network. Disposed by the runtime.
     /// </param>
     /// <param name="tasks">Runs the polling. Dispose it before the runtime.</param>
-    public ProcessRuntime(string data, IEnumerable<string> hidden, Func<HostInfo> node, ISourceReader sources,
-        TaskSupervisor tasks, TimeProvider time, long logSizeMaxBytes, NativeContainers? images = null,
-        HostNetworking? network = null)
+    public ProcessRuntime(string data, IEnumerable<string> hidden, Func<HostInfo> node,
+        ContainerDependencies dependencies, TaskSupervisor tasks, TimeProvider time, long logSizeMaxBytes,
+        NativeContainers? images = null, HostNetworking? network = null)
     {
         // Use an absolute path, since children change their working directory.
         _data = Path.GetFullPath(data);
@@ -62,7 +62,7 @@ internal sealed class ProcessRuntime : IHostRuntime
         _node = node;
         _images = images;
         _network = network;
-        _dependencies = new(_data, sources);
+        _dependencies = dependencies;
         Access = new ProcessContainerAccess(this, time);
         _time = time;
         _tasks = tasks;

@@ -80,6 +80,9 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
         var shadows = onHost.Select(mount => UnwritableParentOf(mount.Target)).OfType<string>().Distinct()
             .OrderBy(parent => parent.Length).ToList();
         onHost.RemoveAll(mount => UnwritableParentOf(mount.Target) is not null);
+
+        // The cover of the data directory hides the sources of the other covers.
+        covers = [.. covers.OrderBy(cover => IsBelow(cover.Source, cover.Target))];
         return new([.. mounts, .. covers], onHost, isWorkReachable ? directory.Work : "")
         {
             Shadows = [.. shadows.Select(

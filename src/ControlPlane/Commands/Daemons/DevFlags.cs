@@ -22,6 +22,7 @@ internal static class DevFlags
             Default = "127.0.0.1:8080",
         },
         AgentFlags.SimulatedNodes, AgentFlags.Runtime, AgentFlags.Registries, AgentFlags.UsageInterval,
+        AgentFlags.KubeletDirectory,
         ServerFlags.EtcdListen, ServerFlags.EtcdTls, ServerFlags.EtcdServers,
         ServerFlags.ClusterCidr, ServerFlags.ServiceRange, ServerFlags.AllowedOrigins, ServerFlags.MesosListen,
         .. LogSettings.Rows,
@@ -45,9 +46,10 @@ internal static class DevFlags
         byDefault: "127.0.0.1:8443");
 
     /// <summary>
-    /// Reads only the runtime and the log settings from the environment. Others, such as <c>CONTROLPLANE_DATA</c>,
-    /// belong to this host's real server or agent.
+    /// Reads only the runtime, the kubelet directory and the log settings from the environment. Others, such as
+    /// <c>CONTROLPLANE_DATA</c>, belong to this host's real server or agent.
     /// </summary>
     public static Settings Read(ParseResult flags, Func<Setting, string?> variables) => Table.Read(
-        flags, row => row == AgentFlags.Runtime || LogSettings.Rows.Contains(row) ? variables(row) : null).Validate();
+        flags, row => row == AgentFlags.Runtime || row == AgentFlags.KubeletDirectory || LogSettings.Rows.Contains(row)
+            ? variables(row) : null).Validate();
 }

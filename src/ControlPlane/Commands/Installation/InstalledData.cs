@@ -11,7 +11,8 @@ internal sealed class InstalledData(string path) : IDisposable
     private static readonly string[] AgentEntries =
     [
         "pods", "volumes", "images", "pinned", "network-cache", "pod-range", "name-ports", "relays-ports",
-        "mount-points.json", "api-port", "servers.json", "usage-history", "kubeconfig", "lock", "agent-id",
+        "mount-points.json", "api-port", "servers.json", "usage-history", "kubelet", "kubelet-dir", "kubeconfig",
+        "lock", "agent-id",
     ];
 
     private static readonly string[] ServerEntries =

@@ -1,0 +1,77 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Plugins;
+using ControlPlane.Agent.Runtimes.Processes;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Tests.Agent.Plugins;
+
+public sealed class KubeletDirectoryTests : IDisposable
+{
+    private readonly Scratch _scratch = new();
+
+    private string Standard => _scratch["standard"];
+
+    [Fact]
+    public void The_first_agent_keeps_the_standard_directory_until_it_releases_it_or_its_data_is_deleted()
+    {
+        Directory.CreateDirectory(Standard);
+        Assert.Equal(Standard, Acquire("a").Root);
+        Assert.Equal((UnixFileMode)0x1c0, File.GetUnixFileMode(Standard));
+        Assert.Equal(_scratch["b/kubelet"], Acquire("b").Root);
+        Assert.Equal(Standard, Acquire("a").Root);
+        Assert.Contains($"--data {_scratch["a"]}", Assert.Throws<IOException>(() => Acquire("b", Standard)).Message);
+
+        Acquire("a").Release();
+        Assert.Equal(_scratch["b/kubelet"], Acquire("b").Root);
+        Assert.Equal(Standard, Acquire("c").Root);
+        Directory.Delete(_scratch["c"], recursive: true);
+        Assert.Equal(Standard, Acquire("b", Standard).Root);
+    }
+
+    [Fact]
+    public void The_directory_of_a_kubelet_is_left_alone()
+    {
+        File.WriteAllText($"{Directory.CreateDirectory(Standard).FullName}/cpu_manager_state", "");
+        Assert.Equal(_scratch["a/kubelet"], Acquire("a").Root);
+        Assert.Single(Directory.GetFileSystemEntries(Standard));
+    }
+
+    [Theory]
+    [InlineData("/var/lib/kubelet/", "/k", "mount /k,")]
+    [InlineData("/var/lib//kubelet/plugins/nfs", "/k", "mount /k/plugins/nfs,")]
+    [InlineData("/var/lib/kubelet/pods", null, "does not serve CSI drivers")]
+    [InlineData("/var/lib/kubelet/pods", "/var/lib/kubelet", null)]
+    [InlineData("/var/lib/kubelet/pods2", null, null)]
+    [InlineData("/", null, null)]
+    public void A_host_path_draws_a_warning_unless_its_interface_is_served_there(string path, string? at, string? text)
+    {
+        var warning = NodeInterface.Csi(at).WarningFor(path);
+        if (text is null) Assert.Null(warning);
+        else Assert.Contains(text, warning);
+    }
+
+    [Fact]
+    public async Task A_host_process_does_not_see_the_directory_and_a_pod_that_expects_it_elsewhere_is_warned()
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root");
+        var directory = TestAgent.NewDirectory();
+        await using var agent = new TestAgent(change: options => options with { KubeletDirectory = directory });
+        await agent.Host.StartAsync(default);
+        agent.Api.AddPod("list", TestAgent.Sh($"ls -A {directory}"));
+        agent.Api.AddPod("driver", TestAgent.Sh("true",
+            container: main => main["volumeMounts"] = JsonNode.Parse("""[{"name":"v","mountPath":"/tmp/v"}]"""),
+            spec: pod => pod["volumes"] = JsonNode.Parse(
+                """[{"name":"v","hostPath":{"path":"/var/lib/kubelet/plugins/absent","type":"Directory"}}]""")));
+
+        await agent.UntilAsync("list", "Succeeded");
+        Assert.Equal("", agent.Log("list"));
+        await TestAgent.UntilAsync(
+            () => agent.Api.All<Event>().Any(one => one.Reason == "InterfaceNotServed"), () => agent.Dump("driver"));
+    }
+
+    public void Dispose() => _scratch.Dispose();
+
+    private KubeletDirectory Acquire(string agent, string? wanted = null) =>
+        KubeletDirectory.Acquire(Directory.CreateDirectory(_scratch[agent]).FullName, wanted, Standard);
+}
