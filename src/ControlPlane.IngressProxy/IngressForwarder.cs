@@ -65,6 +65,13 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
             var upstream = Routes.Match(host, request.Target);
             if (upstream?.Next(failed) is { } endpoint)
             {
+                if (context.Request.Headers.TryGetValue(RouteProbe.Header, out var expected))
+                {
+                    // A retry may go to a terminating pod.
+                    var isExpected = failed is null && RouteProbe.Matches(expected.ToString(), upstream.ReadyPods);
+                    context.Response.Headers[RouteProbe.Header] = isExpected ? "true" : "false";
+                }
+
                 var error = await (upstream.IsHttp2 || IsGrpc(context.Request)
                     ? _http2.SendAsync(context, request, endpoint) : SendHttp1Async(context, request, endpoint));
                 if (error is null) return;
@@ -151,6 +158,7 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
         response.Clear();
         (response.StatusCode, response.ContentType, response.ContentLength) = (status, "text/plain", body.Length);
         response.Headers.Server = PodResponse.ServerName;
+        if (context.Request.Headers.ContainsKey(RouteProbe.Header)) response.Headers[RouteProbe.Header] = "false";
         return response.Body.WriteAsync(body).AsTask();
     }
 

@@ -16,6 +16,9 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
     /// <summary>Whether the endpoints expect HTTP/2 without TLS.</summary>
     public bool IsHttp2 => isHttp2;
 
+    /// <summary>The UIDs of the ready endpoints' pods.</summary>
+    public string[] ReadyPods { get; private init; } = [];
+
     public static Upstream Of(ServicePort port, IEnumerable<EndpointSlice> slices)
     {
         IPEndPoint[] Select(Func<EndpointConditions?, bool> isWanted) =>
@@ -31,7 +34,11 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
 
         return new(Select(state => state?.Ready != false),
             Select(state => state is { Ready: false, Serving: not false, Terminating: true }),
-            port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "grpc");
+            port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "grpc")
+        {
+            ReadyPods = [.. slices.SelectMany(slice => slice.Endpoints).Where(one => one.Conditions?.Ready != false)
+                .Select(one => one.TargetRef?.Uid ?? "none")],
+        };
     }
 
     /// <summary>Returns a ready endpoint in round-robin order, or else a terminating one, or null.</summary>

@@ -30,6 +30,7 @@ internal static class AdmissionPlugins
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new OfferAdmission(),
         new ImageTagAdmission(),
+        new RequiredHostsAdmission(pipeline.Context),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
 
         // After the built-in checks, and before anything is allocated or charged.

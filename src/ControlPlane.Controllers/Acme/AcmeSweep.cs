@@ -28,6 +28,8 @@ internal sealed class AcmeSweep
         Settings = AcmeSettings.Of(world.All<IngressClassView>());
         var hosts = Settings is null ? [] : AcmeHost.Select(ClaimsIn(world), world.All<Namespace>());
         DeleteUnused([.. hosts.Select(host => host.SecretName)]);
+        CertifiedHosts.Sync(Plan, world,
+            hosts.Where(host => host.Problem is null && HostState.Of(Find(host.SecretName)).ExpiresAt > world.Now));
         if (Settings is null) return;
         var proxies = ChallengesOfProxies(world);
         foreach (var owned in hosts.Where(host => !ordering.Contains(host.Name)).GroupBy(host => host.Owner))

@@ -6,7 +6,7 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Apps;
 
-/// <summary>Reverts the release of a client that has stopped renewing its <see cref="ReleaseLock"/>.</summary>
+/// <summary>Finishes or reverts the release of a client that stops renewing its <see cref="ReleaseLock"/>.</summary>
 internal sealed class ReleaseController : KeyedController<(string? Namespace, string Name)>
 {
     private readonly Informer _leases;

@@ -3,23 +3,25 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Deployments;
+using static ControlPlane.Controllers.Apps.PendingChanges;
 
 namespace ControlPlane.Controllers.Apps;
 
 /// <summary>
-/// The Lease that a client holds while it releases an app, and the undo records that it leaves on Deployments (ADR
+/// The Lease that a client holds while it releases an app, and the records that it leaves on the app's objects (ADR
 /// 137). Not thread-safe.
 /// </summary>
 public sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
 {
     public const string AppLabel = "controlplane.dev/app", Label = "controlplane.dev/release-lock";
-
-    private const string UndoAnnotation = "controlplane.dev/release-undo";
-    private const string RevisionAnnotation = "deployment.kubernetes.io/revision";
 
     /// <summary>A lock that is seen unchanged for this long is abandoned. Clocks are never compared.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromSeconds(30);
@@ -42,33 +44,49 @@ public sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
     /// <param name="release">The name of the ConfigMap whose creation commits the change.</param>
     public JsonObject WithUndo(JsonObject changed, JsonNode? before, string release)
     {
-        var revision = before is null ? "new" : before.Text("metadata", "annotations", RevisionAnnotation);
+        var revision = before is null ? "new" : before.Text("metadata", "annotations", Revisions.Revision);
         var replicas = before.Number("spec", "replicas");
-        changed.Metadata().ObjectOrNew("annotations")[UndoAnnotation] =
+        changed.Metadata().ObjectOrNew("annotations")[Revisions.ReleaseUndo] =
             $"{_lease.Uid},{release},{revision},{(replicas == changed.Number("spec", "replicas") ? null : replicas)}";
         return changed;
     }
 
-    /// <summary>Takes over an abandoned lock, reverts its release unless that is committed, and unlocks.</summary>
+    /// <summary>Records one of the <see cref="PendingChanges"/> on the object that it changes.</summary>
+    public JsonObject WithPending(JsonObject document, string release, string change)
+    {
+        document.Metadata().ObjectOrNew("annotations")[Annotation] = $"{_lease.Uid},{release},{change}";
+        return document;
+    }
+
+    /// <summary>Takes over an abandoned lock, finishes or reverts its release, and unlocks.</summary>
     public async Task RecoverAsync(CancellationToken stop)
     {
         await RenewAsync(stop);
-        await RevertAsync(stop);
+        await ResolveAsync(stop);
         await UnlockAsync(stop);
     }
 
-    /// <summary>Reverts the uncommitted changes that were made under this lock. Idempotent.</summary>
-    public async Task RevertAsync(CancellationToken stop)
+    /// <summary>Finishes this lock's release if it is committed, and otherwise reverts it. Idempotent.</summary>
+    public async Task ResolveAsync(CancellationToken stop)
     {
-        var query = new ListQuery(
-            _lease.Namespace, $"{AppLabel}={_lease.ToDocument().Text("metadata", "labels", AppLabel)}");
-        var releases = (await client.ListAsync(ConfigMap.Resource, query, stop)).Items;
+        var app = _lease.ToDocument().Text("metadata", "labels", AppLabel);
+        var query = new ListQuery(_lease.Namespace, $"{AppLabel}={app}");
+        var releases = (await client.ListAsync(ConfigMap.Resource, query, stop)).Items.Select(one => one.Name)
+            .ToHashSet();
+        await UndoAsync(query, releases, stop);
+        ResourceDescriptor[] kinds = [IngressView.Resource, Service.Resource, Deployment.Resource, Secret.Resource];
+        var lists = await Task.WhenAll(kinds.Select(kind => client.ListAsync(kind, query, stop)));
+        await PendingChanges.ResolveAsync(client, lists.SelectMany(list => list.Items), _lease.Uid, releases, stop);
+    }
+
+    private async Task UndoAsync(ListQuery query, HashSet<string> releases, CancellationToken stop)
+    {
         var history = (await client.ListAsync(ReplicaSet.Resource, query, stop)).Items;
         foreach (var deployment in (await client.ListAsync(Deployment.Resource, query, stop)).Items)
         {
-            var undo = deployment.ToDocument().Text("metadata", "annotations", UndoAnnotation).Split(',');
+            var undo = deployment.ToDocument().Text("metadata", "annotations", Revisions.ReleaseUndo).Split(',');
             if (undo is not [var holder, var release, var revision, var replicas] || holder != _lease.Uid) continue;
-            if (releases.Any(committed => committed.Name == release)) continue;
+            if (releases.Contains(release)) continue;
             if (revision == "new" && deployment.As<Deployment>().Metadata.CreationTimestamp
                 >= _lease.As<Lease>().Metadata.CreationTimestamp)
             {
@@ -79,17 +97,19 @@ public sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
             // The template comes from the Deployment's history, so it has passed admission before.
             var template = history.Where(set => set.As<ReplicaSet>().Metadata.ControllerRef?.Uid == deployment.Uid)
                 .Select(set => set.ToDocument())
-                .FirstOrDefault(set => set.Text("metadata", "annotations", RevisionAnnotation) == revision)
+                .FirstOrDefault(set => set.Text("metadata", "annotations", Revisions.Revision) == revision)
                 .Object("spec", "template")?.DeepClone();
             template.Object("metadata", "labels")?.Remove("pod-template-hash");
-            var patch = new JsonArray(Replace($"/metadata/annotations/{UndoAnnotation.Replace("/", "~1")}", ""));
-            if (template is not null) patch.Add(Replace("/spec/template", template));
-            if (int.TryParse(replicas, out var count)) patch.Add(Replace("/spec/replicas", count));
+            var patch = new JsonArray(Remove(PathOf(Revisions.ReleaseUndo)));
+            if (template is not null) patch.Add(Set("/spec/template", template));
+            if (int.TryParse(replicas, out var count)) patch.Add(Set("/spec/replicas", count));
+            if (long.TryParse(revision, out var good) && Revisions.Of(deployment.As<Deployment>()) > good)
+            {
+                patch.Add(Set(PathOf(Revisions.Discarded), Revisions.Format(good + 1)));
+            }
+
             await client.PatchAsync(
                 deployment.Key, null, PatchKind.Json, JsonBytes.Of(patch), WriteQuery.Default, stop);
         }
-
-        static JsonNode Replace(string path, JsonNode value) =>
-            new JsonObject { ["op"] = "replace", ["path"] = path, ["value"] = value };
     }
 }

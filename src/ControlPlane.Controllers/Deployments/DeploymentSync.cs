@@ -283,7 +283,8 @@ internal sealed class DeploymentSync
         var limit = Spec.RevisionHistoryLimit ?? 10;
         var kept = _old.Where(set => !set.Set.Metadata.IsBeingDeleted).OrderBy(set => Revisions.Of(set.Set))
             .ThenBy(set => set.Name, StringComparer.Ordinal).ToList();
-        foreach (var set in kept.Take(Math.Max(0, kept.Count - limit)))
+        var discarded = Revisions.Number(_deployment, Revisions.Discarded);
+        foreach (var set in kept.Where((one, age) => age < kept.Count - limit || Revisions.Of(one.Set) == discarded))
         {
             var status = set.Set.Status;
             if (status.Replicas == 0 && set.Set.Replicas == 0 && !set.IsScaled

@@ -25,10 +25,18 @@ internal static class Revisions
     /// </summary>
     public const string RollbackOnFailure = "controlplane.dev/rollback-on-failure";
 
+    /// <summary>On a Deployment, a failed revision to delete from its history once it has no pods.</summary>
+    public const string Discarded = "controlplane.dev/discarded-revision";
+
+    /// <summary>The records of an app's release, which describe only the object that they are on (ADR 137).</summary>
+    public const string ReleaseUndo = "controlplane.dev/release-undo",
+        ReleasePending = "controlplane.dev/release-pending";
+
     // Deployment annotations that are not copied to its ReplicaSets.
     private static readonly HashSet<string> NotCopied =
         ["kubectl.kubernetes.io/last-applied-configuration", Revision, History, DesiredReplicas, MaxReplicas,
-            "deprecated.deployment.rollback.to", RollbackOnFailure, TraceAnnotation.Name];
+            "deprecated.deployment.rollback.to", RollbackOnFailure, TraceAnnotation.Name,
+            Discarded, ReleaseUndo, ReleasePending];
 
     /// <summary>Returns the object's revision, or 0 if it has none.</summary>
     public static long Of(IResource item) => Number(item, Revision) ?? 0;

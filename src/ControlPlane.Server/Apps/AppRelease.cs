@@ -20,7 +20,7 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
         var document = stored.ToDocument();
         try
         {
-            var data = JsonNode.Parse(document.Text("data", DataKey));
+            var data = JsonNode.Parse(document.Text("data", DataKey), null, new() { AllowDuplicateProperties = false });
             Dictionary<string, string> Map(string name) =>
                 (data.Object(name) ?? []).ToDictionary(pair => pair.Key, pair => pair.Value.Text());
             var version = new AppVersion(document.Text("metadata", "labels", AppVersion.AppLabel), stored.Namespace!,
@@ -36,7 +36,7 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             return new((int)(data.Number("number") ?? 0), version, data.Text("description"), data.Text("user"),
                 document.Text("metadata", "creationTimestamp"));
         }
-        catch (System.Text.Json.JsonException)
+        catch (Exception invalid) when (invalid is System.Text.Json.JsonException or InvalidOperationException)
         {
             throw new CommandException($"configmap/{stored.Name} is not a release; remove its label {Label}");
         }

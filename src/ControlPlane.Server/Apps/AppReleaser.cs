@@ -31,6 +31,7 @@ internal sealed record AppReleaser(
     public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop) => ReleaseAsync(async () =>
     {
         var wanted = number ?? (await Store.CurrentAsync(stop)).Number - 1;
+        if (number is null && wanted == 0) throw new CommandException($"{Store.Name} has no release before v1");
         var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
             ?? throw new CommandException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
         var config = await Store.ConfigAsync(target.Version.ConfigSecret, stop);
@@ -43,20 +44,22 @@ internal sealed record AppReleaser(
         var held = await LockAsync(stop);
         AppRollout? rollout = null;
         AppRelease release;
+        List<string> deleted;
         try
         {
             var request = await prepare();
             var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
             await AppRollout.ValidateAsync(Store, request.Version, stop);
             var version = request.Version with { ConfigSecret = await SnapshotAsync(request.Config, stop) };
-            var envBefore = await Store.ConfigAsync(null, stop);
+            var changesConfig = !JsonNode.DeepEquals(await Store.ConfigAsync(null, stop), request.Config);
+            if (changesConfig) await SaveConfigAsync(request.Config, stop, isDryRun: true);
             release = new((current?.Number ?? 0) + 1, version, request.Description, User);
             await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop, isDryRun: true);
             rollout = new(this, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
             await rollout.RunAsync(request.Migrates, stop);
+            deleted = await rollout.PrepareCommitAsync(changesConfig, stop);
             await held.RenewAsync(stop);
-            if (!JsonNode.DeepEquals(envBefore, request.Config)) await SaveConfigAsync(request.Config, stop);
-            release = AppRelease.Of(await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop));
+            release = await CommitAsync(release, stop);
         }
         catch (Exception failure) when (failure is CommandException or ApiException)
         {
@@ -82,20 +85,21 @@ internal sealed record AppReleaser(
         }
 
         Out.WriteLine($"Released v{release.Number}");
-        await rollout.FinishAsync(stop);
+        await held.ResolveAsync(stop);
+        deleted.ForEach(label => Out.WriteLine($"Deleted {label}, whose process is not in the Procfile"));
         await PruneAsync(stop);
         await held.UnlockAsync(stop);
         return release;
     }
 
     /// <summary>Stores the config for the next release.</summary>
-    public Task SaveConfigAsync(JsonObject config, CancellationToken stop) =>
+    public Task SaveConfigAsync(JsonObject config, CancellationToken stop, bool isDryRun = false) =>
         Store.WriteAsync(Store.KeyOf(Secret.Resource, Store.EnvSecret), existing =>
         {
-            var secret = existing ?? Store.NewObject("v1", "Secret", Store.EnvSecret);
+            var secret = Store.EditableConfigOf(existing);
             secret["data"] = config.DeepClone();
             return secret;
-        }, stop);
+        }, stop, isDryRun);
 
     /// <summary>Waits for the app's lock. Recovers an abandoned one, because older servers do not.</summary>
     public async Task<ReleaseLock> LockAsync(CancellationToken stop)
@@ -106,7 +110,8 @@ internal sealed record AppReleaser(
         lease.ObjectOrNew("spec")["holderIdentity"] = User;
         var (time, seen, since) = (TimeProvider.System, 0L, 0L);
         return await Poll.UntilAsync(AttemptAsync, held => held != null, TimeSpan.FromSeconds(1), Timeout, time, stop)
-            ?? throw new CommandException($"another release of {Store.Name} is still running; try again later");
+            ?? throw new CommandException($"another release of {Store.Name} is still running; try again later, "
+                + $"or delete lease/{key.Name} if none is");
 
         async Task<ReleaseLock?> AttemptAsync()
         {
@@ -126,6 +131,20 @@ internal sealed record AppReleaser(
             }
 
             return null;
+        }
+    }
+
+    private async Task<AppRelease> CommitAsync(AppRelease release, CancellationToken stop)
+    {
+        try
+        {
+            return AppRelease.Of(await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop));
+        }
+        catch (ApiException unknown) when (unknown.Status.Code >= 500)
+        {
+            // During an election, a write can succeed although its request fails.
+            if (await Store.FindAsync(Store.KeyOf(ConfigMap.Resource, release.ObjectName), stop) is not { } one) throw;
+            return AppRelease.Of(one);
         }
     }
 

@@ -4,8 +4,10 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
 using ControlPlane.Server.Applying;
@@ -21,6 +23,7 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
 {
     private readonly ProcessFollower _follower = new(releaser, release.Version, held);
     private readonly Dictionary<ResourceKey, ResourceObject> _written = [];
+    private bool _isReady;
 
     private AppStore Store => releaser.Store;
 
@@ -40,7 +43,12 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         foreach (var (name, size) in app.Claims) await store.ClaimAsync(name, size, stop, isDryRun: true);
         if (!app.HasWeb) return;
         await store.WriteAsync(store.KeyOf(Service.Resource), app.ServiceOf, stop, isDryRun: true);
-        var own = await store.WriteAsync(store.KeyOf(IngressView.Resource), app.IngressOf, stop, isDryRun: true);
+        var own = await store.WriteAsync(store.KeyOf(IngressView.Resource), existing =>
+        {
+            var ingress = app.IngressOf(existing);
+            ingress.Metadata().ObjectOrNew("annotations")[RequiredHosts.Annotation] = "true";
+            return ingress;
+        }, stop, isDryRun: true);
         foreach (var other in (await store.Client.ListAsync(IngressView.Resource, new(store.Namespace), stop)).Items)
         {
             if (other.Name != own.Name && RoutesOf(other).Intersect(RoutesOf(own)).FirstOrDefault() is { } route)
@@ -61,8 +69,8 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         if (App.HasWeb)
         {
             // Create these early, so that the proxy starts meanwhile. An existing host changes only on success.
-            await Store.WriteAsync(Store.KeyOf(Service.Resource), App.ServiceOf, stop);
-            await Store.WriteAsync(Store.KeyOf(IngressView.Resource), old => old ?? App.IngressOf(null), stop);
+            await CreateAsync(Service.Resource, App.ServiceOf(null), stop);
+            await CreateAsync(IngressView.Resource, App.IngressOf(null), stop);
         }
 
         // Web is last, so that no visitor sees a version whose workers then fail.
@@ -71,39 +79,59 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
 
         // Unlike a deletion, this can be undone.
         foreach (var key in Obsolete) await ChangeAsync(key, old => AppVersion.Scale(old, key.Name, 0), stop);
+        _isReady = true;
     }
 
-    /// <summary>Makes the changes that have no undo record, once the release is committed.</summary>
-    public async Task FinishAsync(CancellationToken stop)
+    /// <summary>Records what the commit changes, so that the controller can finish for a lost client.</summary>
+    /// <param name="changesConfig">Whether the app's editable Secret gets the release's config.</param>
+    /// <returns>The objects that the commit deletes.</returns>
+    public async Task<List<string>> PrepareCommitAsync(bool changesConfig, CancellationToken stop)
     {
-        var (ingress, obsolete) = (Store.KeyOf(IngressView.Resource), Obsolete);
-        if (App.HasWeb) await Store.WriteAsync(ingress, App.IngressOf, stop);
+        await held.RenewAsync(stop);
+        var (ingress, obsolete, deleted) = (Store.KeyOf(IngressView.Resource), Obsolete, new List<string>());
+        if (App.HasWeb) await Store.WriteAsync(ingress, WithNewHosts, stop);
         if (obsolete.Contains(KeyOf(Procfile.Web))) obsolete.InsertRange(0, [ingress, Store.KeyOf(Service.Resource)]);
         foreach (var key in obsolete)
         {
-            if (await Store.FindOwnAsync(key, stop) is not { } found) continue;
-            await Store.DeleteAsync(key, stop);
-            releaser.Out.WriteLine($"Deleted {ObjectLabel.Of(found)}, whose process is not in the Procfile");
+            if (await Store.FindOwnAsync(key, stop) is null) continue;
+            deleted.Add(ObjectLabel.Of(await RecordAsync(key, PendingChanges.Obsolete)));
+        }
+
+        if (!changesConfig) return deleted;
+        await RecordAsync(Store.KeyOf(Secret.Resource, App.ConfigSecret), PendingChanges.ConfigSource);
+        await Store.WriteAsync(Store.KeyOf(Secret.Resource, Store.EnvSecret),
+            old => Pending(Store.EditableConfigOf(old), PendingChanges.ConfigTarget), stop);
+        return deleted;
+
+        Task<ResourceObject> RecordAsync(ResourceKey key, string change) => Store.WriteAsync(key, old => Pending(
+            old ?? throw new CommandException($"{key.Name} was deleted during the release; try again"), change), stop);
+
+        JsonObject WithNewHosts(JsonObject? old)
+        {
+            var wanted = App.IngressOf(old?.DeepClone().AsObject());
+            return old is null || JsonNode.DeepEquals(old, wanted) ? wanted
+                : Pending(old, PendingChanges.MergeRules(old, wanted));
         }
     }
 
     /// <returns>A sentence about the resulting state.</returns>
     public async Task<string> RevertAsync(CancellationToken stop)
     {
-        if (_written.Count == 0) return "Nothing was rolled out.";
-        if (isFirst && previous.All(old => old.As<Deployment>() is { Status.AvailableReplicas: 0 }))
+        var wasDown = isFirst && previous.All(old => old.As<Deployment>() is { Status.AvailableReplicas: 0 });
+        if (wasDown && _written.Count > 0 && !_isReady)
         {
             return "No previous version was running, so this one stays for inspection. Fix it and deploy again.";
         }
 
-        await held.RevertAsync(stop);
+        await held.ResolveAsync(stop);
+        if (_written.Count == 0) return "Nothing was rolled out.";
         var isDone = await Poll.UntilAsync(
             IsRevertedAsync, ProcessFollower.PollInterval, ReleaseLock.Duration, TimeProvider.System, stop);
         return isDone ? "Rolled back to the previous version." : "Rolling back; see `controlplane app status`.";
 
         async Task<bool> IsRevertedAsync()
         {
-            await held.RenewAsync(stop);
+            await _follower.KeepLockAsync(stop);
             return (await Store.ListAsync(Deployment.Resource, stop)).Select(one => one.As<Deployment>()).All(one =>
                 one.Status.ObservedGeneration >= one.Metadata.Generation
                 && one.Status.Replicas == one.Status.UpdatedReplicas);
@@ -157,6 +185,15 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         _written[key] = await Store.WriteAsync(
             key, old => held.WithUndo(change(old?.DeepClone().AsObject()), old, release.ObjectName), stop);
     }
+
+    private async Task CreateAsync(ResourceDescriptor resource, JsonObject document, CancellationToken stop)
+    {
+        if (await Store.FindOwnAsync(Store.KeyOf(resource), stop) is not null) return;
+        await Store.CreateAsync(resource, Pending(document, PendingChanges.Created), stop);
+    }
+
+    private JsonObject Pending(JsonObject document, string change) =>
+        held.WithPending(document, release.ObjectName, change);
 
     private ResourceKey KeyOf(string process) => Store.KeyOf(Deployment.Resource, App.NameOf(process));
 }

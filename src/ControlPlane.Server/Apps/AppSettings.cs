@@ -29,7 +29,12 @@ internal sealed record AppSettings(JsonObject Document)
     public static AppSettings Read(string directory, IEnumerable<string> processes)
     {
         var path = Path.Combine(directory, FileName);
-        if (!File.Exists(path)) return new(new JsonObject());
+        if (!File.Exists(path))
+        {
+            return !File.Exists(Path.ChangeExtension(path, "yml")) ? new(new JsonObject())
+                : throw new CommandException($"Appfile.yml is not read; rename it to {FileName}");
+        }
+
         var documents = YamlDocuments.Read(LineFile.ReadBytes(path), FileName);
         if (documents.Count > 1) throw new CommandException($"{FileName} has several documents; merge them");
         var root = documents.Count == 0 ? new JsonObject() : documents[0].Root.DeepClone();
@@ -75,9 +80,12 @@ internal sealed record AppSettings(JsonObject Document)
                 "health" or "path" => (value.Text().StartsWith('/'), "a path that starts with /"),
                 "hosts" or "config" =>
                     (value is JsonArray list && list.All(item => item.Text().Length > 0), "a list of names"),
-                "cpu" or "memory" or "size" or "cache" =>
-                    (Quantity.TryParse(value.ToString(), out var amount) && amount >= Quantity.Zero,
-                        $"a quantity such as {(key == "cpu" ? "250m" : "512Mi")}"),
+                "cpu" => (Quantity.TryParse(value.ToString(), out var cores) && cores >= Quantity.Zero,
+                    "a quantity such as 250m"),
+
+                // 512 and Docker's 512m are valid quantities, but mean 512 bytes and half a byte.
+                "memory" or "size" or "cache" => (Quantity.TryParse(value.ToString(), out var bytes)
+                    && (bytes == Quantity.Zero || bytes >= Quantity.Parse("1M")), "at least 1M, such as 512Mi"),
                 _ => (value is JsonObject, "a mapping"),
             };
             if (!isValid) throw Invalid(prefix + key, value, expected);

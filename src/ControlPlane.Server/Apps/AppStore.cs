@@ -3,6 +3,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
@@ -36,12 +37,38 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         ?? throw new CommandException($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
             + "deploy it, or see `controlplane app list`");
 
+    /// <summary>Returns the current version, unless kubectl or an older client has replaced its image.</summary>
+    public async Task<AppVersion> RunningAsync(CancellationToken stop)
+    {
+        var (number, version, _, _, _) = await CurrentAsync(stop);
+        foreach (var deployment in await ListAsync(Deployment.Resource, stop))
+        {
+            // Compare digests, because admission may rewrite the registry.
+            var isReplaced = deployment.ToDocument().Items("spec", "template", "spec", "containers").Any(one =>
+                version.NameOf(one.Text("name")) == deployment.Name
+                && one.Text("image").Split('@')[^1] != version.Image.Split('@')[^1]);
+            if (!isReplaced) continue;
+            throw new CommandException($"deployment/{deployment.Name} runs another image than the release v{number}; "
+                + $"first deploy the code that you want, or run `controlplane app rollback v{number}`");
+        }
+
+        return version;
+    }
+
     /// <summary>Returns a Secret's base64 values. Only <see cref="EnvSecret"/> may be missing.</summary>
     public async Task<JsonObject> ConfigAsync(string? secret, CancellationToken stop)
     {
         var found = secret is null ? await FindAsync(KeyOf(Secret.Resource, EnvSecret), stop)
             : await Client.GetAsync(KeyOf(Secret.Resource, secret), stop);
         return found?.ToDocument().Object("data")?.DeepClone().AsObject() ?? [];
+    }
+
+    /// <summary>Returns <see cref="EnvSecret"/> with the app's label, given the stored one or null.</summary>
+    public JsonObject EditableConfigOf(JsonObject? stored)
+    {
+        var secret = stored ?? NewObject("v1", "Secret", EnvSecret);
+        secret.Metadata().ObjectOrNew("labels")[AppVersion.AppLabel] = Name;
+        return secret;
     }
 
     public async Task<ResourceObject?> FindAsync(ResourceKey key, CancellationToken stop)

@@ -30,11 +30,26 @@ internal sealed partial record AppVersion(
 
     private const string PortName = "http";
 
-    // Runs $0. A shell does not forward signals, so the outer one signals the process group, and the inner one has a
-    // trap, which makes it wait for its children.
+    // Runs $0, and forwards the image's stop signal, which shells, scripts and npm do not. A single program gets it
+    // first, so that it can stop its own children. A compound line has a trap, which makes its shell wait. The
+    // container exits once the process group is empty.
     private const string SignalForwarder = """
-        trap 'trap "" TERM; kill -TERM -$$ || kill -TERM $!; wait $!; exit $?' TERM
-        /bin/sh -c "trap 'wait; exit' TERM; $0" & wait $!
+        others() {
+          for file in /proc/[0-9]*/stat; do
+            read -r stat <$file && set -- ${stat##*) } && [ $3 = $$ -a $1 != Z -a ${stat%% *} != $$ ] && return
+          done
+        }
+        stop() {
+          trap '' TERM INT QUIT WINCH
+          if [ "$guard" ]; then kill -TERM -$$ || kill -TERM $!; else kill -$1 $!; fi
+          wait $!; code=$?
+          [ "$guard" ] || kill -TERM -$$
+          while others; do sleep 0.1; done
+          exit $code
+        } 2>/dev/null
+        trap 'stop TERM' TERM; trap 'stop INT' INT; trap 'stop QUIT' QUIT; trap 'stop WINCH' WINCH
+        unset guard; [ "${0%% *}" = exec ] || guard="trap 'wait; exit' TERM; "
+        /bin/sh -c "$guard$0" & wait $!
         """;
 
     /// <summary>The flags that the next deploy defaults to, by annotation.</summary>
@@ -219,10 +234,10 @@ internal sealed partial record AppVersion(
         SetUser(template.ObjectOrNew("spec"), container);
         ApplySettings(template.ObjectOrNew("spec"), container, Settings.Of(process), oldSettings);
 
-        // With exec, the process receives SIGTERM instead of the shell. Kubernetes expands $(NAME) and $$.
+        // Kubernetes expands $(NAME) and $$.
         var line = Processes[process];
-        string[] script = NeedsShell().IsMatch(line) ? [SignalForwarder.ReplaceLineEndings("\n"), line]
-            : [$"exec {line}"];
+        string[] script =
+            [SignalForwarder.ReplaceLineEndings("\n"), NeedsShell().IsMatch(line) ? line : $"exec {line}"];
         container.SetTexts(
             "command", ["/bin/sh", "-c", .. script.Select(part => ExpandedDollar().Replace(part, _ => "$$"))]);
         if (process != Procfile.Web) return;

@@ -17,12 +17,22 @@ namespace ControlPlane.Server.Apps;
 /// <summary>Waits for the release Job or the rollout of one of an app's processes, and explains a failure.</summary>
 internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, ReleaseLock held)
 {
-    public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private const int LogLineCount = 20;
 
     // A normal start passes through several states that are not worth a line.
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(5);
+
+    private long _renewedAt;
+
+    /// <summary>Renews the lock during a wait, but not at each poll: every renewal is a replicated write.</summary>
+    public async Task KeepLockAsync(CancellationToken stop)
+    {
+        if (TimeProvider.System.GetElapsedTime(_renewedAt) < ReleaseLock.Duration / 6) return;
+        _renewedAt = TimeProvider.System.GetTimestamp();
+        await held.RenewAsync(stop);
+    }
 
     /// <param name="workload">The Job or Deployment as it was written.</param>
     /// <exception cref="CommandException">It failed or timed out. The message ends in the last log lines.</exception>
@@ -38,7 +48,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
         // Reports a timeout like any other failure, with the pod's state and log.
         async Task<bool> IsDoneAsync()
         {
-            await held.RenewAsync(stop);
+            await KeepLockAsync(stop);
             var current = await client.GetAsync(workload.Key, stop);
             var pods = (await client.ListAsync(Pod.Resource, query, stop)).Items.Select(pod => pod.As<Pod>())
                 .Where(pod => isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsCurrent(pod))

@@ -41,7 +41,7 @@ internal static partial class AppChanges
         var description =
             $"{(changes[0].Value is null ? "Unset" : "Set")} {string.Join(", ", changes.Select(one => one.Name))}";
         await app.AnnounceAsync(await releaser.ReleaseAsync(
-            async () => new((await store.CurrentAsync(stop)).Version, await ChangedAsync(), description), stop), stop);
+            async () => new(await store.RunningAsync(stop), await ChangedAsync(), description), stop), stop);
 
         async Task<JsonObject> ChangedAsync()
         {
@@ -85,13 +85,13 @@ internal static partial class AppChanges
         var image = await target.CopyImageAsync(source.Version, null, stop);
         var release = await (await target.ReleaserAsync(stop)).ReleaseAsync(async () =>
         {
-            var current = (await target.Store.ReleasesAsync(stop)).LastOrDefault() ?? source;
-            var version = current.Version with
+            var current = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version ?? await FirstAsync();
+            var version = current with
             {
                 Namespace = @namespace,
                 Image = image,
                 Processes = source.Version.Processes,
-                Settings = current.Version.Settings.WithNewProcessesOf(source.Version, current.Version),
+                Settings = current.Settings.WithNewProcessesOf(source.Version, current),
                 UserId = source.Version.UserId,
                 Host = host,
             };
@@ -99,6 +99,11 @@ internal static partial class AppChanges
             return new(version, config, $"Promote v{source.Number} of {app.Store.Namespace}");
         }, stop);
         await target.AnnounceAsync(release, stop);
+
+        // The settings of an app that predates releases are the edits of its Deployments.
+        async Task<AppVersion> FirstAsync() => (await target.Store.ListAsync(Deployment.Resource, stop))
+            .Any(old => AppVersion.PredatesReleases(old.ToDocument()))
+            ? source.Version with { Settings = new(new JsonObject()), IsAdopted = true } : source.Version;
     }
 
     public static async Task DestroyAsync(AppSession app, CancellationToken stop)

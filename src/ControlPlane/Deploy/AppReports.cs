@@ -22,7 +22,14 @@ internal static class AppReports
         foreach (var store in deployments.Items.Select(one => new AppStore(cluster.Client, one.Namespace!,
             one.ToDocument().Text("metadata", "labels", AppVersion.AppLabel))).Distinct())
         {
-            apps.Add(await StatusOfAsync(store, stop));
+            try
+            {
+                apps.Add(await StatusOfAsync(store, stop));
+            }
+            catch (CommandException damaged)
+            {
+                terminal.Error.WriteLine($"warning: skipped {store.Namespace}/{store.Name}: {damaged.Message}");
+            }
         }
 
         Print(terminal, isJson, apps, "namespace", "name", "release", "url");
@@ -54,7 +61,8 @@ internal static class AppReports
     {
         var current = (await app.Store.ReleasesAsync(stop)).LastOrDefault();
         var values = new JsonObject();
-        foreach (var (key, value) in await app.Store.ConfigAsync(current?.Version.ConfigSecret, stop))
+        var config = await app.Store.ConfigAsync(current?.Version.ConfigSecret, stop);
+        foreach (var (key, value) in config.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             if (key == (name ?? key)) values[key] = Encoding.UTF8.GetString(Convert.FromBase64String(value.Text()));
         }

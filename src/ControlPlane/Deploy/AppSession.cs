@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
-using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Images;
@@ -59,7 +58,7 @@ internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Termi
     public async Task AnnounceAsync(AppRelease release, CancellationToken stop)
     {
         await CopyImageAsync((await Store.CurrentAsync(stop)).Version, "latest", stop);
-        if (release.Version.HasWeb) await AppUrl.PrintAsync(Cluster, Store.KeyOf(IngressView.Resource), Terminal, stop);
+        if (release.Version.HasWeb) await AppUrl.PrintAsync(this, release, stop);
         else Terminal.Out.WriteLine("Deployed. The app has no web process, and so no URL.");
     }
 

@@ -1,17 +1,17 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using System.Net.Security;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands;
+using ControlPlane.Controllers.Acme;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 using ControlPlane.Server.Apps;
 using ControlPlane.Server.Messages;
 
@@ -23,11 +23,12 @@ internal static class AppUrl
     // A cluster's first Ingress starts the proxy.
     private static readonly TimeSpan ProxyTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan ProblemTimeout = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Waits for the Ingress to get an address. Without one, prints why, and another way in.</summary>
-    public static async Task PrintAsync(Cluster cluster, ResourceKey key, Terminal terminal, CancellationToken stop)
+    /// <exception cref="CommandException">The proxy reports that the URL does not lead to the release.</exception>
+    public static async Task PrintAsync(AppSession app, AppRelease release, CancellationToken stop)
     {
+        var (cluster, terminal, key) = (app.Cluster, app.Terminal, app.Store.KeyOf(IngressView.Resource));
         var (ingress, status) = await ProgressIndicator.ShowAsync(terminal, "waiting for the Ingress", WaitAsync());
         if (UrlOf(ingress) is not var (url, address))
         {
@@ -39,19 +40,48 @@ internal static class AppUrl
             return;
         }
 
-        (url, var problem) = await Poll.UntilAsync(() => ProbeAsync(url, address, stop), now => now.Problem is null,
-            ProcessFollower.PollInterval, ProbeTimeout, TimeProvider.System, stop);
+        var probe = await Poll.UntilAsync(ProbeAsync, now => now?.Problem is null, ProcessFollower.PollInterval,
+            UrlProbe.Timeout, TimeProvider.System, stop);
+        if (probe is null) return;
+        (url, var problem) = (probe.Url, probe.Problem);
+        if (probe.IsRefuted)
+        {
+            throw new CommandException($"v{release.Number} runs, but {url} does not serve it: {problem}; "
+                + $"see: kubectl describe -n {key.Namespace} ingress/{key.Name} service/{key.Name}");
+        }
+
         if (problem is null) terminal.Out.WriteLine($"Deployed: {terminal.Colorize(url.AbsoluteUri, Color.Green)}");
-        else terminal.Error.WriteLine($"warning: the release runs, but {url} failed from this host: {problem}");
+        else terminal.Error.WriteLine($"warning: v{release.Number} runs, but {url} failed from this host: {problem}");
         var isLocal = url.Host.EndsWith(".localhost", StringComparison.Ordinal);
         if (isLocal && ApiAddresses.Address(address) is { } ip && IPAddress.IsLoopback(ip)) return;
         terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "
             + $"Without DNS: curl --connect-to ::{address}: {url.AbsoluteUri}");
 
+        // Returns null, and prints why, if the URL is not meant to serve the release.
+        async Task<UrlProbe?> ProbeAsync()
+        {
+            var version = release.Version.VersionOf(Procfile.Web);
+            bool IsCurrent(IReadOnlyDictionary<string, string>? annotations) =>
+                annotations?.GetValueOrDefault(AppVersion.VersionAnnotation) == version;
+            var web = (await cluster.Client.GetAsync(
+                app.Store.KeyOf(Deployment.Resource, release.Version.NameOf(Procfile.Web)), stop)).ToDocument()["spec"];
+            if (web.Number("replicas") == 0)
+            {
+                terminal.Out.WriteLine($"web is scaled to 0. To serve {url}, run: controlplane app scale web=1");
+                return null;
+            }
+
+            var pods = (await app.Store.ListAsync(Pod.Resource, stop))
+                .Where(pod => IsCurrent(pod.As<Pod>().Metadata.Annotations)).Select(pod => pod.Uid);
+            var result = await UrlProbe.SendAsync(url, address, [.. pods], stop);
+            var wanted = web.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation);
+            if (!result.IsRefuted || wanted == version) return result;
+            terminal.Out.WriteLine($"A later release is already replacing v{release.Number} at {url}");
+            return null;
+        }
+
         async Task<(JsonObject, string?)> WaitAsync()
         {
-            // Pause first, because the status may still be that of the previous host.
-            await Task.Delay(ProcessFollower.PollInterval, stop);
             var started = TimeProvider.System.GetTimestamp();
             bool HasFailed(string? latest) =>
                 latest?.StartsWith("waiting") != true && TimeProvider.System.GetElapsedTime(started) > ProblemTimeout;
@@ -63,36 +93,6 @@ internal static class AppUrl
         {
             var current = (await cluster.Client.GetAsync(key, stop)).ToDocument();
             return (current, UrlOf(current) is null ? await StatusOfAsync(cluster, current, stop) : null);
-        }
-    }
-
-    // Requests the URL at the proxy's address, without DNS. Follows only the proxy's redirect to HTTPS.
-    [SuppressMessage("Security", "CA5359", Justification = "Sends no credentials, and the CA may be private.")]
-    private static async Task<(Uri Url, string? Problem)> ProbeAsync(Uri url, string address, CancellationToken stop)
-    {
-        var trust = new SslClientAuthenticationOptions
-        {
-            CertificateChainPolicy = Trust.SystemRoots(),
-            RemoteCertificateValidationCallback = (_, _, _, _) => true,
-        };
-        using var http = new HttpMessageInvoker(HttpHandlers.Create(trust, ProxyPolicy.Direct));
-        using var request = new HttpRequestMessage(HttpMethod.Get, new UriBuilder(url) { Host = address }.Uri);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(ProbeTimeout);
-        request.Headers.Host = url.Authority;
-        try
-        {
-            using var response = await http.SendAsync(request, limit.Token);
-            var code = (int)response.StatusCode;
-            return code == 308 && url.Scheme == "http"
-                && response.Headers.Location is { IsAbsoluteUri: true, Scheme: "https" } next && next.Host == url.Host
-                ? await ProbeAsync(next, address, stop)
-                : (url, code >= 500 ? $"it responds with {code}" : null);
-        }
-        catch (Exception failure)
-            when (failure is HttpRequestException or OperationCanceledException && !stop.IsCancellationRequested)
-        {
-            return (url, failure is HttpRequestException ? failure.Message : "it timed out");
         }
     }
 
@@ -115,7 +115,8 @@ internal static class AppUrl
     public static (Uri Url, string Address)? UrlOf(JsonObject ingress)
     {
         var host = ingress.Items("spec", "rules").FirstOrDefault().TextOrNull("host");
-        var hasTls = ingress.Items("spec", "tls").Any(tls => tls.Texts("hosts").Contains(host ?? ""));
+        var hasTls = ingress.Items("spec", "tls").Any(tls => tls.Texts("hosts").Contains(host ?? ""))
+            || ingress.Text("metadata", "annotations", CertifiedHosts.Annotation).Split(',').Contains(host);
         foreach (var entry in ingress.Items("status", "loadBalancer", "ingress"))
         {
             // The built-in controller lists the HTTP port and then the HTTPS port. Others usually list none.

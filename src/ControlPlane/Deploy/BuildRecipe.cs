@@ -7,11 +7,14 @@ internal sealed record BuildRecipe(string BaseImage, string Command)
     // node_modules is reused while its inputs are unchanged. Local packages and the project's own install scripts can
     // depend on any file, so they rule that out.
     private const string Node = """
-        key=$(node -e '
+        plan=$(node -e '
           const fs = require("fs"), read = name => fs.existsSync(name) ? fs.readFileSync(name, "utf8") : "";
           const inputs = ["package.json", "package-lock.json", "npm-shrinkwrap.json", ".npmrc"].map(read);
-          if (!/"(workspaces|(pre|post)?install|prepare)"\s*:|"(file:|\.\.?\/)/.test(inputs[0]))
-            console.log(require("crypto").createHash("sha256").update(inputs + process.env.BASE_IMAGE).digest("hex"))')
+          const env = Object.entries(process.env).filter(([name]) => /^(BASE_IMAGE|NODE_ENV|npm_config_)/i.test(name));
+          const key = /"(workspaces|(pre|post)?install|prepare)"\s*:|"(file:|\.\.?\/)/.test(inputs[0]) ? ""
+            : require("crypto").createHash("sha256").update(inputs + env.sort()).digest("hex");
+          console.log(key + (require("./package.json").scripts?.build ? ":build" : ":"))')
+        key=${plan%:*}
         saved=$HOME/node_modules-$key.tar
         rm -rf node_modules
         if [ -f "$saved" ]; then echo 'Using cached node_modules'; tar xf "$saved"; else
@@ -22,9 +25,7 @@ internal sealed record BuildRecipe(string BaseImage, string Command)
             tar cf "$saved.$HOSTNAME" node_modules; mv "$saved.$HOSTNAME" "$saved"
           fi
         fi
-        if node -e 'process.exit(require("./package.json").scripts?.build ? 0 : 1)'; then
-          npm run build --no-update-notifier
-        fi
+        if [ -n "${plan#*:}" ]; then npm run build --no-update-notifier; fi
         """;
 
     /// <param name="files">The relative paths that go into the image.</param>

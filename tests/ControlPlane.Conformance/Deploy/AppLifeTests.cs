@@ -25,16 +25,17 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
     [SlowFact(budgetSeconds: 400)]
     public async Task No_request_fails_in_the_first_week_of_an_app()
     {
+        var (node, cli) = await CopyNodeAsync();
+
         // The image's npm starts a package source on the build pod's loopback.
         var npm = TestImage.Text("bin/npm", "#!/bin/sh\nbusybox httpd -p 127.0.0.1:4873 -h /srv >/dev/null 2>&1\n"
-            + "exec node /usr/lib/node_modules/npm/bin/npm-cli.js --registry http://127.0.0.1:4873 \"$@\"");
+            + $"exec node {cli} --registry http://127.0.0.1:4873 \"$@\"");
         npm.Mode = (UnixFileMode)0b111_101_101;
         var package = TestImage.Text("srv/greeting.tgz", "");
         package.DataStream = new MemoryStream(TestImage.Gzip(TestImage.Layer(
             TestImage.Text("package/package.json", """{"name": "greeting", "version": "1.0.0"}"""),
             TestImage.Text("package/index.js", "module.exports = 'hello'"))));
-        var kubectl = await StartAsync(
-            3, await CopyAsync("/usr/bin/node", "/usr/lib/node_modules/npm"), TestImage.Layer(npm, package));
+        var kubectl = await StartAsync(3, node, TestImage.Layer(npm, package));
         var proxy = new IPEndPoint(IPAddress.Parse(_pool.AddressOf(1)), 443);
         await using var ca = await Pebble.StartAsync(_pool.Scratch, new(proxy.Address, 80));
         using var admin = new JsonCluster(_pool.KubeConfig);
@@ -63,6 +64,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Equal("hello 2 blue", await FetchAsync("shop.test", ca));
         await logs.WaitForLineAsync("| drained 2", Timeout);
 
+        Assert.Contains("https://shop.test/", await RunAsync("app list"));
         var reachable = await ReachableAsync();
         Assert.Contains("Rolled back", await DeployAsync("require('left-pad')", exitCode: 1));
         Assert.Equal(reachable, await ReachableAsync());
@@ -71,6 +73,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Equal("red\n", await RunAsync("app run -a shop -- node -p process.exitCode=7,process.env.COLOR", 7));
 
         await RunAsync("app config set -a shop -n production COLOR=gold");
+        Assert.Contains("another namespace", await RunAsync("app promote -a shop --to production --host shop.test", 1));
         await RunAsync("app promote -a shop --to production --host live.test");
         await NewSerialAsync("live.test", null);
         Assert.Equal("hello 2 gold", await FetchAsync("live.test", ca));
@@ -122,7 +125,12 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         await Task.WhenAll(RunAsync("app config set -a shop A=1"), RunAsync("app config set -a shop B=2"));
         Assert.Equal("A=1\nB=2\n", await RunAsync("app config get -a shop"));
 
-        Task<string> SpecsAsync() => kubectl.OkAsync("get", "deployments,leases", "-o", "jsonpath={.items[*].spec}");
+        await Task.WhenAll(RunAsync("deploy shop --port 8001"), RunAsync("deploy shop --port 8002"));
+        Assert.Equal(JsonNode.Parse(await RunAsync("app releases -a shop -o json"))!["items"]![0]!["port"]!.ToString(),
+            await kubectl.OkAsync("get", "deployment/shop-web", "-o", "jsonpath={..containerPort}"));
+
+        Task<string> SpecsAsync() =>
+            kubectl.OkAsync("get", "deployments,replicasets,leases", "-o", "jsonpath={.items[*].spec}");
         var before = await SpecsAsync();
         Write("Procfile", "web: sleep 1000\nworker: sleep 999\nextra: sleep 999");
         await using var client = Start("deploy shop");
@@ -132,7 +140,11 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         await RunAsync("app run -a shop -- mkdir /data/kept");
         Assert.Equal("kept\n", await RunAsync("app run -a shop -- busybox ls /data"));
         await Eventually.BecomesAsync(SpecsAsync, now => now == before, Timeout);
-        Assert.Contains("Released v4", await RunAsync("app config unset -a shop A"));
+        Assert.Contains("Released v6", await RunAsync("app config unset -a shop A"));
+
+        await kubectl.OkAsync("set", "selector", "service/shop", "app=other");
+        Assert.Contains("does not serve it", await RunAsync("app rollback -a shop", 1));
+        Assert.Contains("Destroyed", await RunAsync("app destroy -a shop --confirm shop"));
     }
 
     private async Task<Kubectl> StartAsync(int nodes, params byte[][] layers)
@@ -156,14 +168,19 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         return await Kubectl.FindAsync(Kubectl.Newest, _pool.Scratch["staging.kubeconfig"], _pool.Scratch);
     }
 
-    // Returns a layer with a program of this host, its libraries, and a directory.
-    private async Task<byte[]> CopyAsync(string program, string directory)
+    // Returns a layer with this host's Node.js and npm, and npm's path. Debian's packages need /usr/share/nodejs.
+    private async Task<(byte[] Layer, string Npm)> CopyNodeAsync()
     {
-        Assert.SkipUnless(File.Exists(program) && Directory.Exists(directory), $"{directory} is not installed");
-        var result = await BinaryProcess.RunAsync("sh", _pool.Scratch.DirectoryPath, null,
-            ["-c", "tar chf layer.tar $0 $1 $(ldd $0 | grep -o '/[^ ]*')", program, directory], Timeout);
+        var result = await BinaryProcess.RunAsync("sh", _pool.Scratch.DirectoryPath, null, ["-ec", """
+            node=$(command -v node) && npm=$(command -v npm) || exit 9
+            npm=$(realpath $npm); modules=${npm%/bin/*}; printf %s $npm
+            case $npm in /usr/share/nodejs/*) modules=/usr/share/nodejs; esac
+            mkdir -p node/bin; ln -s $node node/bin/node
+            tar chf layer.tar $(ldd $node | grep -o '/[^ ]*') -C node bin/node; tar rf layer.tar $modules
+            """], Timeout);
+        Assert.SkipWhen(result.ExitCode == 9, "node or npm is not installed");
         Assert.True(result.ExitCode == 0, $"{result}");
-        return await File.ReadAllBytesAsync(_pool.Scratch["layer.tar"], Stop);
+        return (await File.ReadAllBytesAsync(_pool.Scratch["layer.tar"], Stop), result.Output.Trim());
     }
 
     private async Task<string> FetchAsync(string host, Pebble ca)

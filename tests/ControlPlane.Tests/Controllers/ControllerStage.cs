@@ -60,11 +60,14 @@ internal sealed class ControllerStage : IScenarioTarget
     private readonly HashSet<string> _confirmed = [];
     private int _changeCount;
 
-    public ControllerStage()
+    /// <param name="apiTime">A running clock, without which the API never flushes Lease renewals.</param>
+    public ControllerStage(TimeProvider? apiTime = null)
     {
-        _api = new(_time);
+        _api = new(apiTime ?? _time);
         _start = _time.GetUtcNow();
     }
+
+    public TestApi Api => _api;
 
     /// <summary>Returns the output since the last call.</summary>
     public string DrainOutput()

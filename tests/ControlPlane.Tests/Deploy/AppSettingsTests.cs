@@ -18,6 +18,7 @@ public sealed class AppSettingsTests : IDisposable
     [InlineData("processes: {wbe: {}}", "processes.wbe is unknown; use one of: web")]
     [InlineData("processes: {web: {replicas: -1}}", "processes.web.replicas is -1")]
     [InlineData("processes: {web: {memory: 1GB}}", "processes.web.memory is \"1GB\"")]
+    [InlineData("build: {memory: 512m}", "build.memory is \"512m\"; it must be at least 1M")]
     [InlineData("processes: {web: {volumes: {data: {}}}}", "processes.web.volumes.data.path is null")]
     public void An_invalid_field_is_named(string yaml, string message) =>
         Assert.Contains(message, Assert.Throws<CommandException>(() => App(yaml)).Message);

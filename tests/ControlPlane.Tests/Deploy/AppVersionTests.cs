@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Harness;
 using ControlPlane.Server.Apps;
 
 namespace ControlPlane.Tests.Deploy;
@@ -13,6 +14,28 @@ public sealed class AppVersionTests
     [InlineData("exec serve $(PORT) $$", "exec serve $$(PORT) $$$")]
     public void Only_the_shell_interprets_a_command(string given, string expected) =>
         Assert.Equal(expected, ContainerOf(App(given).DeploymentOf("web", null)).Texts("command")[^1]);
+
+    [Theory]
+    [InlineData("sh app")]
+    [InlineData("cd . && A=1 sh app")]
+    [InlineData("sh launcher")]
+    [InlineData("cd . && sh launcher")]
+    [InlineData("sh app & wait")]
+    public async Task SIGTERM_reaches_the_app_and_the_container_waits_for_it(string line)
+    {
+        using var scratch = new Scratch();
+        var timeout = TimeSpan.FromSeconds(30);
+        File.WriteAllText(scratch["launcher"], "sh app\necho unreachable");
+        File.WriteAllText(scratch["app"],
+            "trap 'sleep 0.3; : >drained; exit' TERM; echo ready; exec >&- 2>&-; while :; do sleep 0.1; done");
+        var command = ContainerOf(App(line).DeploymentOf("web", null)).Texts("command");
+        await using var container = BinaryProcess.Start(
+            "setsid", scratch.DirectoryPath, null, command.Select(word => word.Replace("$$", "$")));
+        await container.WaitForLineAsync("ready", timeout);
+        container.Terminate();
+        await container.WaitForExitAsync(timeout);
+        Assert.True(File.Exists(scratch["drained"]), container.Output);
+    }
 
     [Fact]
     public void A_new_version_keeps_the_changes_of_users()

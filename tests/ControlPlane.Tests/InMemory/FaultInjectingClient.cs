@@ -28,6 +28,9 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
     /// </summary>
     public Func<bool, ApiException?> FailBindings { get; set; } = _ => null;
 
+    /// <summary>Called after a write has succeeded. If it throws, the response is lost.</summary>
+    public Action<ResourceKey> AfterWrite { get; set; } = _ => { };
+
     /// <summary>Returns a task that blocks the watches of a kind until it completes.</summary>
     public Func<ResourceDescriptor, Task> DelayOf { get; set; } = _ => Task.CompletedTask;
 
@@ -126,10 +129,12 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
     }
 
     private Task<ResourceObject> WriteAsync(string verb, ResourceKey key, Func<Task<ResourceObject>> write) =>
-        CallAsync(() =>
+        CallAsync(async () =>
         {
             _writes.Enqueue($"{verb} {PathOf(key)}");
-            return Reject(verb, key) is { } rejection ? throw rejection : write();
+            var written = Reject(verb, key) is { } rejection ? throw rejection : await write();
+            AfterWrite(key);
+            return written;
         });
 
     private async Task<T> CallAsync<T>(Func<Task<T>> call) => _isUnavailable ? throw UnavailableError() : await call();

@@ -8,6 +8,7 @@ using System.Text;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Deploy;
 using ControlPlane.IngressProxy;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -162,6 +163,21 @@ public sealed class IngressProxyTests : IAsyncDisposable
         using var response = await _http.GetAsync($"http://{listener.Address}{target}", Token);
         var body = await response.Content.ReadAsStringAsync(Token);
         Assert.Equal(expected, $"{(int)response.StatusCode} {response.Headers.Location?.OriginalString}{body}");
+    }
+
+    [Theory]
+    [InlineData("new", null)]
+    [InlineData("new old", "it leads to other pods")]
+    [InlineData("", "it responds with 503")]
+    public async Task A_probe_succeeds_only_if_all_ready_pods_are_the_expected_ones(string ready, string? problem)
+    {
+        var slice = await StartPodAsync(context => context.Response.WriteAsync("pod"));
+        var pods = ready.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            .Select(uid => slice.Endpoints[0] with { TargetRef = new() { Uid = uid } });
+        Route(slice with { Endpoints = [.. pods] });
+        var url = new Uri($"http://shop.test:{(await ListenAsync()).Port}/");
+        var probe = await UrlProbe.SendAsync(url, "127.0.0.1", ["new", "starting"], Token);
+        Assert.Equal(new(url, problem, IsRefuted: problem is not null), probe);
     }
 
     [Fact]
