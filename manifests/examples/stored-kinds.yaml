@@ -1,5 +1,5 @@
 # Kinds that external components such as kube-scheduler and CSI drivers list or create. They are validated and stored, but
-# have no effect in the cluster. See docs/reference/compatibility.md.
+# only the CSI kinds have an effect. See docs/reference/compatibility.md.
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata: {name: disk.example.com}

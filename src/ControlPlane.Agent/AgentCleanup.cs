@@ -52,7 +52,9 @@ public static class AgentCleanup
         // Loading the mount points releases those of dead runs.
         _ = new MountPoints(data, isLive: _ => false);
         if (Rootless.IsActive) return;
-        KubeletDirectory.Find(data)?.Release();
+        var kubelet = KubeletDirectory.Find(data);
+        kubelet?.UnmountVolumes();
+        kubelet?.Release();
         new ImageStore(data, time).UnmountTmpfs();
         NetworkCleanup.Run(data);
         ControlGroup.RemoveParent();

@@ -119,6 +119,7 @@ public sealed class AgentHost : IAsyncDisposable
             {
                 await _runner.StopAllAsync(cancellationToken);
                 runtime.ReleaseAll();
+                _parts.ExternalVolumes?.UnmountAll();
                 _parts.Release?.Invoke();
             }
             catch (OperationCanceledException)
@@ -164,6 +165,7 @@ public sealed class AgentHost : IAsyncDisposable
         _parts.Network?.Start(_tasks);
         await _pods.WhenSynced(stopping);
         _parts.Recovered?.Confirm(_pods.Cache.All().Select(pod => pod.Uid).ToHashSet());
+        _parts.ExternalVolumes?.OnPodsSynced();
     }
 
     private void OnPodChanged(CacheChange change)
@@ -187,7 +189,10 @@ public sealed class AgentHost : IAsyncDisposable
         OnHeartbeatAck = (Action<BeatAnswer>)_nodeStatus.OnHeartbeatAck + options.PollInterval.OnHeartbeatAck,
         DiscoveryInterval = options.PollInterval,
         ConnectAsync = options.ConnectStreamAsync,
-        Status = new(options.DataDirectory, options.Client, options.Time),
+        Status = new(options.DataDirectory, options.Client, options.Time)
+        {
+            Volumes = () => _parts.ExternalVolumes?.Usage(),
+        },
         Time = options.Time,
         Random = options.Random,
         Logger = options.Logger,

@@ -5,9 +5,10 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
+using ControlPlane.Agent.Volumes.External;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using Node = ControlPlane.Api.Kinds.Nodes.Node;
 
 namespace ControlPlane.Agent;
 
@@ -18,6 +19,8 @@ internal sealed record AgentParts(
     IUsageMeter Meter, KnownServers Servers, ImmutableArray<IAsyncDisposable> Owned)
 {
     public VolumeDirectories? Volumes { get; init; }
+
+    public ExternalVolumes? ExternalVolumes { get; init; }
 
     public NetworkController? Network { get; init; }
 

@@ -12,6 +12,7 @@ using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
+using ControlPlane.Agent.Volumes.External;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -38,17 +39,20 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var journal = new PodEventRecorder(client, time, name, logger);
         var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
         var sources = CreateSourceReader(journal);
-        List<IPluginHandler> plugins = [];
+        var volumes = new ExternalVolumes(Path.GetFullPath(data), new(client, name, time),
+            new(_kubelet, sources, journal, options.UsageInterval * 3, time, logger), tasks);
+        List<IPluginHandler> plugins = [volumes.Drivers];
         NodeInterface[] interfaces =
         [
-            NodeInterface.Csi(null),
+            NodeInterface.Csi(_kubelet.Root),
             NodeInterface.Devices(null),
             NodeInterface.Logs(null),
         ];
-        var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal);
+        var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal, volumes);
         var runtime = CreateRuntime(node, network, sources, dependencies, journal);
         node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
+        status.HasMounts = volumes.HasMounts;
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
         var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle);
         var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter);
@@ -69,12 +73,14 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         {
             Volumes = new(data),
             Network = new(client, network, time, options.Random, logger),
+            ExternalVolumes = volumes,
             Recovered = recovered,
             Pressure = () => NodePressure.Of(data) with { Limitations = runtime.Limitations },
             OnNodeChanged = latest =>
             {
                 _registeredAt = latest.Metadata.CreationTimestamp;
                 network.OnNodeChanged(latest);
+                volumes.OnNodeChanged(latest);
                 admitter.OnNodeChanged(latest);
                 reporter.OnNodeChanged(latest);
             },
@@ -83,6 +89,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
             Start = () =>
             {
                 _relay?.Resume();
+                volumes.Start(runner);
                 recovered.Recover(runtime.PersistedPods());
                 tasks.Run("pod-recovery", stopping => recovered.RunAsync(options.ConfirmationTimeout, stopping));
                 tasks.Every("image-gc", ImageCollector.Interval, collector.Collect);

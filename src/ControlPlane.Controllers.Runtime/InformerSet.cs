@@ -1,7 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ControllerRevisions;
+using ControlPlane.Api.Kinds.Csi;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Resources;
@@ -26,6 +29,16 @@ public sealed class InformerSet(
         "owner", item => !item.MayHaveOwners
             ? []
             : Lineage.Read(item.Content.Span).Owners.Select(owner => owner.Uid).Distinct());
+
+    /// <summary>Indexes the PersistentVolumes of CSI drivers by <see cref="CsiKinds.UniqueName"/>.</summary>
+    internal static readonly ObjectIndex VolumesByHandle = new("handle", item => item.ToDocument().At("spec", "csi")
+        is { } csi ? [CsiKinds.UniqueName(new(csi.Text("driver"), csi.Text("volumeHandle")))] : []);
+
+    internal static readonly ObjectIndex AttachmentsByVolume =
+        new("volume", item => [item.ToDocument().Text("spec", "source", "persistentVolumeName")]);
+
+    internal static readonly ObjectIndex AttachmentsByNode =
+        new("node", item => [item.ToDocument().Text("spec", "nodeName")]);
 
     private const string Component = "controller-manager";
 
@@ -59,6 +72,8 @@ public sealed class InformerSet(
             .. Adoptable.Contains(resource.Kind) ? [ObjectIndex.Orphans] : ImmutableArray<ObjectIndex>.Empty,
             .. resource.Kind == Pod.Resource.Kind ? [ByNode] : ImmutableArray<ObjectIndex>.Empty,
         ];
+        if (resource.Kind == PersistentVolume.Resource.Kind) indexes = indexes.Add(VolumesByHandle);
+        if (resource.Kind == CsiKinds.Attachments.Kind) indexes = [.. indexes, AttachmentsByVolume, AttachmentsByNode];
         return new Informer(client, resource, indexes: indexes, time: time, chance: random)
         {
             OnInterrupted = error => logger.WatchInterrupted(error, resource.QualifiedName),

@@ -15,6 +15,7 @@ using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Namespaces;
 using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Controllers.Pods;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.ServiceAccounts;
@@ -42,6 +43,7 @@ internal static class BuiltInControllers
             .. options.Nodes.Pings is { } pings
                 ? [new SilenceDetector(context, pings).Controller] : Array.Empty<IController>(),
             new DefinitionDeletion(context, "definition-controller"),
+            new AttachController(context, options.Workers),
             new ReleaseController(context),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),

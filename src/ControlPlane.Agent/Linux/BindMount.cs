@@ -9,6 +9,9 @@ namespace ControlPlane.Agent.Linux;
 internal sealed record BindMount(string Source, string Target, bool IsReadOnly, string? Volume = null)
 {
     public MountPropagation Propagation { get; init; }
+
+    /// <summary>For a device node, the access that containerd must allow, such as <c>rw</c>. Otherwise null.</summary>
+    public string? DevicePermissions { get; init; }
 }
 
 /// <summary>The mount propagation mode of a volume. The values match CRI's.</summary>

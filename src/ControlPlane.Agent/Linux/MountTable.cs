@@ -5,7 +5,7 @@ namespace ControlPlane.Agent.Linux;
 /// <summary>Reads and changes the mounts of the agent's mount namespace.</summary>
 internal static class MountTable
 {
-    private const long Bind = 4096, Shared = 1 << 20;
+    private const long Bind = 4096, Shared = 1 << 20, Restrictions = 2 | 4 | 8;
 
     public static bool IsMountPoint(string path) => FileSyscalls.StatusOf(path) is { IsMountPoint: true };
 
@@ -13,11 +13,16 @@ internal static class MountTable
     /// Returns the <c>nosuid</c>, <c>nodev</c> and <c>noexec</c> flags of the mount that contains a path. A remount
     /// must repeat them: otherwise it clears them, which fails in a user namespace.
     /// </summary>
-    public static unsafe long RestrictionsOf(string path)
+    public static long RestrictionsOf(string path) => FlagsOf(path) & Restrictions;
+
+    /// <summary>Sets <c>nodev</c> on a mount, and so on the bind mounts that are made from it later.</summary>
+    /// <exception cref="IOException">The remount failed.</exception>
+    public static void ForbidDevices(string mountPoint)
     {
-        const int fieldCount = 16, flagsField = 9, restrictions = 2 | 4 | 8;
-        var status = stackalloc long[fieldCount];
-        return Native.FileSystemStatus(path, status) == 0 ? status[flagsField] & restrictions : 0;
+        const long readOnly = 1, noDevices = 4, remount = 32;
+        var kept = FlagsOf(mountPoint) & (Restrictions | readOnly);
+        if (Native.Mount("", mountPoint, null, Bind | remount | kept | noDevices, null) == 0) return;
+        throw new IOException($"remount {mountPoint} with nodev: {Marshal.GetLastPInvokeErrorMessage()}");
     }
 
     /// <summary>Returns whether an existing path is on a shared mount.</summary>
@@ -68,6 +73,13 @@ internal static class MountTable
         var real = new FileInfo($"/proc/self/fd/{file}").LinkTarget;
         _ = Native.Close(file);
         return real ?? path;
+    }
+
+    private static unsafe long FlagsOf(string path)
+    {
+        const int fieldCount = 16, flagsField = 9;
+        var status = stackalloc long[fieldCount];
+        return Native.FileSystemStatus(path, status) == 0 ? status[flagsField] : 0;
     }
 
     // proc_pid_mountinfo(5): the mount point is the fifth field, with four characters escaped in octal.

@@ -33,6 +33,9 @@ internal sealed class KubeletDirectory
 
     public string Pods => Path.Combine(Root, "pods");
 
+    /// <summary>Where CSI volumes are staged, and block volumes are published.</summary>
+    public string CsiMounts => Path.Combine(Plugins, "kubernetes.io", "csi");
+
     public string DevicePlugins => Path.Combine(Root, "device-plugins");
 
     private string OwnerFile => Path.Combine(Root, "controlplane-agent");
@@ -77,6 +80,13 @@ internal sealed class KubeletDirectory
             if (!MountTable.IsMountPoint(Root)) File.WriteAllBytes(SelfMountFile, []);
             MountTable.MakeShared(Root);
         }
+    }
+
+    /// <summary>Unmounts all volumes without their drivers, which have stopped with the other pods.</summary>
+    public void UnmountVolumes()
+    {
+        MountTable.UnmountBelow(Pods);
+        MountTable.UnmountBelow(Plugins);
     }
 
     /// <summary>Lets another agent have the directory, unless volumes are still mounted in it.</summary>

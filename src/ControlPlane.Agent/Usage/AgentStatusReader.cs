@@ -10,6 +10,8 @@ namespace ControlPlane.Agent.Usage;
 /// <summary>Measures the agent itself.</summary>
 internal sealed class AgentStatusReader(string dataDirectory, IResourceClient client, TimeProvider time)
 {
+    public Func<IReadOnlyList<VolumeUsage>?>? Volumes { get; init; }
+
     public async Task<AgentStatus> ReadAsync(bool probesPeers, CancellationToken cancellationToken)
     {
         var peers = probesPeers ? await TunnelProbe.RunAsync(cancellationToken) : null;
@@ -27,6 +29,7 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
             FailedPullCount = failedCount,
             PullSeconds = duration.TotalSeconds,
             Peers = peers,
+            Volumes = Volumes?.Invoke(),
             TaskFailures = TaskSupervisor.FailureCounts,
         };
     }

@@ -12,9 +12,10 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
 {
     private long? Group => pod.Spec.SecurityContext?.FsGroup;
 
-    /// <summary>Returns the volumes that a container mounts.</summary>
-    public IEnumerable<Volume> VolumesOf(Container container) =>
-        MountsOf(container).Select(pair => pair.Volume).DistinctBy(volume => volume.Name);
+    /// <summary>Returns the volumes that a container mounts or uses as devices.</summary>
+    public IEnumerable<Volume> VolumesOf(Container container) => MountsOf(container).Select(pair => pair.Volume)
+        .Concat(pod.Spec.Volumes.Where(volume => container.VolumeDevices.Any(device => device.Name == volume.Name)))
+        .DistinctBy(volume => volume.Name);
 
     /// <summary>Writes a volume whose files come from API objects.</summary>
     /// <returns>The volume's directory.</returns>
@@ -67,16 +68,18 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
     /// <summary>Returns a container's bind mounts, parents before children.</summary>
     /// <param name="paths">The host path of each of <see cref="VolumesOf"/>, by volume name.</param>
     /// <param name="variables">The variables for <c>subPathExpr</c>.</param>
+    /// <param name="readOnly">The names of the volumes whose source is read-only.</param>
     /// <exception cref="ConfigurationMissingException">A subpath is invalid or contains a symlink.</exception>
     /// <exception cref="CannotRunException">A mount is not possible on this node.</exception>
     public List<BindMount> Bind(
-        Container container, IReadOnlyDictionary<string, string> paths, IReadOnlyDictionary<string, string> variables)
+        Container container, IReadOnlyDictionary<string, string> paths, IReadOnlyDictionary<string, string> variables,
+        IReadOnlySet<string> readOnly)
     {
         var mounts = new List<(BindMount Mount, bool IsProjected)>();
         foreach (var (index, (mount, volume)) in MountsOf(container).Index())
         {
             var isProjected = ProjectedFiles.IsProjected(volume);
-            var isReadOnly = isProjected || mount.ReadOnly == true || volume.PersistentVolumeClaim?.ReadOnly == true;
+            var isReadOnly = isProjected || mount.ReadOnly == true || readOnly.Contains(volume.Name);
             var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(mount.MountPath, "/"));
             var bind = new BindMount(paths[volume.Name], target, isReadOnly) { Propagation = PropagationOf(mount) };
             if (SubPathOf(mount, variables) is { Length: > 0 } subPath)
@@ -92,6 +95,12 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
             }
 
             mounts.Add((bind, isProjected));
+        }
+
+        foreach (var (name, devicePath) in container.VolumeDevices)
+        {
+            var device = new BindMount(paths[name], Path.GetFullPath(devicePath, "/"), IsReadOnly: false);
+            mounts.Add((device with { DevicePermissions = readOnly.Contains(name) ? "r" : "rw" }, false));
         }
 
         if (mounts.Count > 0 && !canMount)

@@ -5,11 +5,11 @@ using ControlPlane.Api.Schemas;
 namespace ControlPlane.Api.Rules;
 
 /// <summary>
-/// The rules for a kind that is served only because third-party software expects it. No component acts on its objects,
-/// so every write returns a warning.
+/// The rules for a kind without a typed view that is served for third-party software. If nothing can act on its
+/// objects, every write returns a warning.
 /// </summary>
-/// <param name="warning">The warning, without a final period.</param>
-internal abstract class StoredKindRules(string warning, bool hasStatus = false, bool hasGeneration = false)
+/// <param name="warning">The warning, without a final period, or null if the objects have an effect.</param>
+internal abstract class StoredKindRules(string? warning, bool hasStatus = false, bool hasGeneration = false)
     : KindRules(hasStatus, hasGeneration)
 {
     public override bool IsDeletionAnsweredWithObject => true;
@@ -21,7 +21,11 @@ internal abstract class StoredKindRules(string warning, bool hasStatus = false, 
         if (subresource is null) CheckUpdate(updated, existing);
     }
 
-    public override void Warn(JsonObject document, ICollection<string> warnings) => warnings.Add(warning);
+    public override void Warn(JsonObject document, ICollection<string> warnings)
+    {
+        if (warning is null) base.Warn(document, warnings);
+        else warnings.Add(warning);
+    }
 
     protected virtual void CheckUpdate(ObjectCheck updated, JsonObject existing)
     {

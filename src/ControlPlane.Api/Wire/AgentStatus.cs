@@ -30,4 +30,16 @@ public sealed record AgentStatus
 
     /// <summary>The failures of background tasks by name. Null from older agents.</summary>
     public IReadOnlyDictionary<string, long>? TaskFailures { get; init; }
+
+    /// <summary>The last measurements of the pods' CSI and NFS volumes. Null from older agents.</summary>
+    public IReadOnlyList<VolumeUsage>? Volumes { get; init; }
 }
+
+/// <summary>The usage of one volume of a pod.</summary>
+/// <param name="Name">The name in the pod's spec.</param>
+/// <param name="Claim">Null for an inline volume.</param>
+public sealed record VolumeUsage(
+    string PodUid = "", string Name = "", string? Claim = null, VolumeAmounts? Bytes = null,
+    VolumeAmounts? Inodes = null);
+
+public sealed record VolumeAmounts(long Total, long Used, long Available);

@@ -68,7 +68,7 @@ internal static class ClaimPlacement
         }
 
         return view.Find(PersistentVolume.Resource, null, volume) is { } record
-            ? StoredObjects.ToDocument(record).Text(PersistentVolume.NodeField.Split('.'))
+            ? StoredObjects.ToObject(PersistentVolume.Resource, record).As<PersistentVolume>().LocalNode ?? ""
             : "";
     }
 

@@ -2,6 +2,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
@@ -19,6 +20,14 @@ internal static class ClusterFeatureWarnings
             case { Plural: "networkpolicies", Group: "networking.k8s.io" }:
                 Require(request, ClusterFeature.NetworkPolicy, "spec");
                 break;
+            case { Plural: "persistentvolumeclaims", Group: "" }:
+                CheckClaim(request);
+                break;
+            case { Plural: "storageclasses", Group: "storage.k8s.io" }
+                when request.Object.Text("volumeBindingMode") == "WaitForFirstConsumer"
+                    && request.Object.Text("provisioner") != StorageClass.Local:
+                RequireVolumeScheduling(request, "volumeBindingMode: a claim binds to an existing volume at once");
+                break;
             case { Plural: "services", Group: "" }:
                 CheckService(request);
                 break;
@@ -34,6 +43,28 @@ internal static class ClusterFeatureWarnings
             request.Warnings.Add($"spec.ingressClassName: there is no IngressClass \"{name}\"; install its "
                 + $"controller, or use the built-in class \"{BuiltInIngress.ClassName}\"");
         }
+    }
+
+    private static void CheckClaim(AdmissionRequest request)
+    {
+        var spec = request.Object.At("spec");
+        if (spec.Texts("accessModes").Contains("ReadWriteOncePod"))
+        {
+            RequireVolumeScheduling(request, "spec.accessModes: the scheduler ignores ReadWriteOncePod");
+        }
+
+        if (spec.At("dataSourceRef") is not null && spec.Text("storageClassName") is not ("" or "local") and var name
+            && request.View.Find(StorageClass.Resource, null, name) is { } found
+            && StoredObjects.ToDocument(found).Text("provisioner") == StorageClass.Local)
+        {
+            request.Warnings.Add("spec.dataSourceRef: has no effect: new volumes are empty; copy the data in a Job");
+        }
+    }
+
+    private static void RequireVolumeScheduling(AdmissionRequest request, string otherwise)
+    {
+        if (request.View.IsEnabled(ClusterFeature.VolumeScheduling)) return;
+        request.Warnings.Add($"{otherwise}; run: controlplane feature enable {ClusterFeature.VolumeScheduling.Name}");
     }
 
     private static void CheckService(AdmissionRequest request)

@@ -16,11 +16,18 @@ internal sealed class NodeRestrictionAdmission : AdmissionPlugin
 {
     private const string RestrictedDomain = "node-restriction.kubernetes.io";
 
+    private static readonly string[] FixedInClaims =
+    [
+        "metadata.labels", "metadata.annotations", "metadata.finalizers", "metadata.ownerReferences", "status.phase",
+        "status.accessModes", "status.allocatedResources",
+    ];
+
     public override bool Handles(in AdmissionTarget target) => target.Resource.QualifiedName switch
     {
         "nodes" => target.Operation is AdmissionOperation.Create or AdmissionOperation.Update,
-        "leases.coordination.k8s.io" => target.CreatesObject,
-        "pods" => target.Operation == AdmissionOperation.Update && target.Subresource == "status",
+        "leases.coordination.k8s.io" or "csinodes.storage.k8s.io" => target.CreatesObject,
+        "pods" or "persistentvolumeclaims" =>
+            target.Operation == AdmissionOperation.Update && target.Subresource == "status",
         _ => false,
     };
 
@@ -33,6 +40,12 @@ internal sealed class NodeRestrictionAdmission : AdmissionPlugin
         if (NodeScope.Of(request.Caller) is not { } scope) return;
         if (request.Target.CreatesObject) NodeRestriction.RequireCovered(scope, request.Resource, request.Name);
         if (request.Resource.Plural == "pods") RequireUnchanged(request, scope, "metadata", "labels");
+        if (request.Resource.Plural == "persistentvolumeclaims")
+        {
+            // An agent only reports an expansion.
+            foreach (var path in FixedInClaims) RequireUnchanged(request, scope, path.Split('.'));
+        }
+
         if (request.Resource.Plural != "nodes") return;
 
         // A status write cannot change the spec, and may not even carry it.

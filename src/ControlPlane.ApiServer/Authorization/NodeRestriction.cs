@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
@@ -14,7 +15,8 @@ namespace ControlPlane.ApiServer.Authorization;
 
 /// <summary>
 /// Restricts an agent to the objects of its own nodes: Nodes, Leases, bound pods, the Secrets, ConfigMaps and claims
-/// that those pods use, and local volumes. Runs after the authorizer has allowed the verb on the resource.
+/// that those pods use, local volumes, CSINodes and VolumeAttachments. Runs after the authorizer has allowed the verb
+/// on the resource.
 /// </summary>
 internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidator values)
 {
@@ -30,7 +32,7 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
     {
         switch (key.Resource.QualifiedName)
         {
-            case "nodes" or "leases.coordination.k8s.io":
+            case "nodes" or "leases.coordination.k8s.io" or "csinodes.storage.k8s.io":
                 RequireCovered(scope, key.Resource, key.Name);
                 break;
             case "pods":
@@ -50,6 +52,24 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
                 }
 
                 break;
+            case "volumeattachments.storage.k8s.io":
+                if ((await store.ReadAsync(cancellationToken)).Find(key.Resource, null, key.Name) is { } attachment
+                    && !scope.Covers(StoredObjects.ToDocument(attachment).Text("spec", "nodeName")))
+                {
+                    throw ApiErrors.Forbidden(key.Resource, key.Name, $"it is not for {scope}, the node of this agent");
+                }
+
+                break;
+            case "persistentvolumeclaims" when verb != "get":
+                var pods = ObjectKeys.Prefix(Pod.Resource, key.Namespace);
+                if (!store.Latest.Range(pods, ObjectKeys.EndOf(pods)).Any(one =>
+                    scope.Covers(StoredPods.NodeName(one.Value.Span)) && Uses(StoredObjects.ToDocument(one), key)))
+                {
+                    throw ApiErrors.Forbidden(
+                        key.Resource, key.Name, $"no pod on {scope}, the node of this agent, uses it");
+                }
+
+                break;
             case "configmaps"
                 when key is { Namespace: ClusterRanges.ConfigMapNamespace, Name: ClusterRanges.ConfigMapName }:
             case "configmaps" when key.Namespace == ClusterFeature.Key.Namespace && key.Name == ClusterFeature.Key.Name:
@@ -62,9 +82,12 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
                         key.Resource, key.Name, $"an agent names the pod that needs it, with ?{PodParameter}=NAME");
                 }
 
-                if (await PodAsync(key.Namespace!, pod, cancellationToken) is not { } user
+                // A volume's Secret can be in another namespace than the pod.
+                var (home, name) = pod.Split('/') is [{ Length: > 0 } first, { Length: > 0 } second]
+                    ? (first, second) : (key.Namespace!, pod);
+                if (await PodAsync(home, name, cancellationToken) is not { } user
                     || !scope.Covers(StoredPods.NodeName(user.Value.Span))
-                    || !StoredPods.Uses(StoredObjects.ToDocument(user), key.Resource.Plural, key.Name))
+                    || !Uses(StoredObjects.ToDocument(user), key))
                 {
                     throw ApiErrors.Forbidden(
                         key.Resource, key.Name, $"no pod \"{pod}\" on {scope}, the node of this agent, uses it");
@@ -91,6 +114,12 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
             throw ApiErrors.Forbidden(resource, name, $"this agent's certificate is for node {scope}");
         }
     }
+
+    private bool Uses(JsonObject pod, ResourceKey key) =>
+        (pod.Text("metadata", "namespace") == key.Namespace && StoredPods.Uses(pod, key.Resource.Plural, key.Name))
+        || (key.Resource.Plural == "secrets" && StoredPods.CsiVolumesOf(store.Latest, pod)
+            .SelectMany(csi => new[] { csi.NodeStageSecretRef, csi.NodePublishSecretRef, csi.NodeExpandSecretRef })
+            .Any(secret => secret?.Name == key.Name && secret.Namespace == key.Namespace));
 
     // The agent may have seen the pod on a server that is ahead of this one, so confirm a missing or unbound pod with a
     // linearizable read.

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
@@ -114,7 +115,7 @@ internal sealed class TokenRequestEndpoint(PipelineContext context, TokenIssuer 
         return [.. bound, new(node, context.Find(view, node) is { } one ? MetadataReader.Uid(one.Value.Span) : "")];
     }
 
-    // An agent gets only the tokens that the pods on its node mount.
+    // An agent gets only the tokens that the pods on its node mount, or that their CSI drivers request.
     private void RequirePodOfNode(StoreView view, NodeScope node, ResourceKey account, JsonObject spec)
     {
         var reference = spec.Object("boundObjectRef");
@@ -126,8 +127,9 @@ internal sealed class TokenRequestEndpoint(PipelineContext context, TokenIssuer 
         // Simulated nodes run nothing, and any holder of a join token may take them over.
         if (node.IsNumbered) throw Forbidden("simulated nodes get no tokens");
         var name = reference.Text("name");
-        var pod = context.Find(view, new(Pod.Resource, account.Namespace, name)) is { } record
-            ? StoredObjects.ToDocument(record).Object("spec") : null;
+        var document = context.Find(view, new(Pod.Resource, account.Namespace, name)) is { } record
+            ? StoredObjects.ToDocument(record) : null;
+        var pod = document.Object("spec");
         if (!node.Covers(pod.Text("nodeName")) || pod.Text("serviceAccountName") != account.Name)
         {
             throw Forbidden($"no pod \"{name}\" on {node}, the node of this agent, uses it");
@@ -137,6 +139,11 @@ internal sealed class TokenRequestEndpoint(PipelineContext context, TokenIssuer 
             .Select(source => source.Object("serviceAccountToken")).OfType<JsonObject>()
             .Select(token => (Audience: token.Text("audience"), Seconds: token.Number("expirationSeconds") ?? 0))
             .ToList();
+        projections.AddRange(StoredPods.CsiVolumesOf(view, document).Select(source => source.Driver)
+            .Concat(pod.Items("volumes").Select(volume => volume.TextOrNull("csi", "driver")).OfType<string>())
+            .Select(driver => context.Find(view, new(CsiKinds.Drivers, null, driver))).OfType<Store.Record>()
+            .SelectMany(driver => StoredObjects.ToDocument(driver).Items("spec", "tokenRequests"))
+            .Select(token => (token.Text("audience"), token.Number("expirationSeconds") ?? LifetimeSecondsDefault)));
         if (pod.Flag("automountServiceAccountToken")
             ?? StoredObjects.ToDocument(context.Require(view, account)).Flag("automountServiceAccountToken") ?? true)
         {

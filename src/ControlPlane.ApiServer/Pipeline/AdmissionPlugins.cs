@@ -29,6 +29,7 @@ internal static class AdmissionPlugins
         new AuditWarnings(() => pipeline.Audit is not null),
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new OfferAdmission(),
+        new AttachmentAdmission(),
         new ImageTagAdmission(),
         new RequiredHostsAdmission(pipeline.Context),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),

@@ -40,7 +40,8 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
 
         if (http.Request.Method != HttpMethods.Get) throw ApiErrors.MethodNotAllowed();
         var usage = await UsageMetrics.CollectAsync(agents, [name], pipeline.Context.Time, cancellationToken,
-            includesAgent: path is "/metrics" or NodeMetrics.NetworkPath, probesPeers: path == NodeMetrics.NetworkPath);
+            includesAgent: path is "/metrics" or "/stats/summary" or NodeMetrics.NetworkPath,
+            probesPeers: path == NodeMetrics.NetworkPath);
         var node = usage.FindNode(name) ?? throw ApiErrors.ServiceUnavailable(
             $"the agent of node \"{name}\" does not respond; try again when it reconnects");
         var list = await pipeline.ListAsync(
@@ -50,7 +51,8 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
             .Select(pod => new ReportedPod(pod, usage.FindPod(name, pod.Text("metadata", "uid")))).ToList();
         if (path is "/pods" or "/stats/summary")
         {
-            await SmallBody.RespondAsync(http, path == "/pods" ? PodList(pods) : Summary(name, node, pods));
+            await SmallBody.RespondAsync(
+                http, path == "/pods" ? PodList(pods) : Summary(name, node, usage.FindAgent(name), pods));
             return;
         }
 
@@ -73,7 +75,7 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
         ["items"] = new JsonArray([.. pods.Select(pod => pod.Document)]),
     };
 
-    private JsonObject Summary(string name, ResourceUsage node, List<ReportedPod> pods)
+    private JsonObject Summary(string name, ResourceUsage node, AgentStatus? agent, List<ReportedPod> pods)
     {
         var now = Timestamps.Format(pipeline.Context.Now);
         return new()
@@ -84,6 +86,7 @@ internal sealed class KubeletEndpoints(ApiPipeline pipeline, AgentConnections ag
                 ["podRef"] = new JsonObject { ["name"] = pod.Name, ["namespace"] = pod.Namespace, ["uid"] = pod.Uid },
                 ["containers"] = new JsonArray(
                     [.. pod.Containers.Select(one => With(new() { ["name"] = one.Name }, [one.Usage]))]),
+                ["volume"] = VolumeStatistics.SummaryOf(pod, agent),
             }, pod.Usages))]),
         };
 

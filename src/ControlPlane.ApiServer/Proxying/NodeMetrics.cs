@@ -25,6 +25,7 @@ internal static class NodeMetrics
                 page.Add("kubelet_running_containers", "Containers by state.", "container_state",
                     () => [("running", pods.Sum(pod => pod.Containers.Count))]);
                 if (agent is not null) AddAgent(page, agent);
+                VolumeStatistics.AddTo(page, agent, pods);
                 break;
             case NetworkPath:
                 page.Add("controlplane_peer_reachable", "1 if another node responds through the tunnel.", "address",

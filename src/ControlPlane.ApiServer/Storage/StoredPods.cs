@@ -1,5 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Resources;
+using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Storage;
 
@@ -15,6 +19,22 @@ internal static class StoredPods
         ? $"{pod.Text("metadata", "name")}-{volume.Text("name")}"
         : volume.TextOrNull("persistentVolumeClaim", "claimName");
 
+    /// <summary>Returns the CSI volumes that are bound to a pod's claims.</summary>
+    public static IEnumerable<CsiVolumeSource> CsiVolumesOf(StoreView view, JsonNode? pod)
+    {
+        foreach (var item in pod.Items("spec", "volumes"))
+        {
+            // A claim can name any volume, so the volume must name the claim too.
+            if (Find<PersistentVolumeClaim>(pod.Text("metadata", "namespace"), ClaimOf(pod, item)) is { } claim
+                && Find<PersistentVolume>(null, claim.Spec.VolumeName) is { DriverSource: { } source } volume
+                && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid) yield return source;
+        }
+
+        T? Find<T>(string? @namespace, string? name) where T : class, IResource<T> =>
+            name is { Length: > 0 } && view.Find(T.Resource, @namespace, name) is { } record
+                ? StoredObjects.ToObject(T.Resource, record).As<T>() : null;
+    }
+
     /// <summary>
     /// Returns whether the pod references a Secret, ConfigMap or claim in its volumes, environment or image pull
     /// secrets.
@@ -24,7 +44,7 @@ internal static class StoredPods
     {
         string[] references = plural switch
         {
-            "secrets" => ["secret", "secretRef", "secretKeyRef"],
+            "secrets" => ["secret", "secretRef", "secretKeyRef", "nodePublishSecretRef"],
             "configmaps" => ["configMap", "configMapRef", "configMapKeyRef"],
             _ => ["persistentVolumeClaim"],
         };

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -10,11 +11,15 @@ using ControlPlane.Api.Kinds.StorageClasses;
 namespace ControlPlane.Controllers.PersistentVolumes;
 
 /// <summary>
-/// Binds each PersistentVolumeClaim to a matching available volume, or provisions a directory on the node of its first
-/// pod. Removes the protection finalizer from a deleted claim once no pod uses it.
+/// Binds each PersistentVolumeClaim to a matching available volume, hands it to an external provisioner, or
+/// provisions a directory on the node of its first pod. Removes the protection finalizer from a deleted claim
+/// once no pod uses it.
 /// </summary>
 public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 {
+    private const string ProvisionerAnnotation = "volume.kubernetes.io/storage-provisioner";
+    private const string BoundAnnotation = "pv.kubernetes.io/bind-completed";
+
     private static readonly TimeSpan NodePollInterval = TimeSpan.FromSeconds(5);
 
     public static string Name => "persistentvolume-binder";
@@ -23,6 +28,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         .Watches<Pod>(ClaimsOf, waitForCache: true)
         .Watches<PersistentVolume>(Claimants)
         .Watches<StorageClass>(WaitingFor)
+        .Watches<ConfigMap>()
         .Watches<Node>();
 
     public Plan Reconcile(PersistentVolumeClaim resource, World world)
@@ -67,7 +73,8 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid)
         {
             plan.SetStatus(volume, volume with { Status = volume.Status with { Phase = "Released" } });
-            var isDeleted = volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
+            var isDeleted = volume.Spec.PersistentVolumeReclaimPolicy == "Delete"
+                && !VolumeFit.HasExternalDeleter(volume);
             if (isDeleted && !volume.Metadata.IsBeingDeleted) plan.Delete(volume);
         }
 
@@ -121,6 +128,17 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
+        if (volume.DriverSource is not null)
+        {
+            if (claim.Metadata.Annotations?.ContainsKey(BoundAnnotation) != true)
+            {
+                plan.Patch(claim, Metadata("annotations", new JsonObject { [BoundAnnotation] = "yes" }));
+            }
+
+            // From now on, the driver's resizer and the agent maintain the claim's capacity.
+            if (claim.Status.Phase == "Bound") return;
+        }
+
         plan.SetStatus(claim, claim with
         {
             Status = claim.Status with
@@ -134,13 +152,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     private static void Bind(Plan plan, PersistentVolumeClaim claim, World world)
     {
-        // Once a node has been selected for the pod, an existing volume elsewhere is of no use.
-        var free = claim.SelectedNode is not null ? null : world.All<PersistentVolume>()
-            .Where(volume => VolumeFit.MismatchOf(volume, claim) is null)
-            .OrderBy(volume => volume.Spec.ClaimRef is null)
-            .ThenBy(VolumeFit.SizeOf)
-            .FirstOrDefault();
-        if (free is not null)
+        if (FindVolume(claim, world) is { } free)
         {
             plan.Patch(free, VolumeDocument.BindPatch(claim));
             plan.Patch(claim, VolumeNamePatch(free.Metadata.Name));
@@ -161,23 +173,79 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
-        if (ProvisioningErrorOf(claim, storageClass) is { } reason)
+        if (storageClass.Provisioner != StorageClass.Local)
+        {
+            RequestExternalVolume(plan, claim, storageClass);
+            return;
+        }
+
+        if (ProvisioningErrorOf(claim, world) is { } reason)
         {
             plan.Event(claim, "Warning", "ProvisioningFailed", reason);
+
+            // Enabling the feature triggers no reconcile.
+            if (claim.Spec.AccessModes.Contains("ReadWriteOncePod")) plan.RequeueAfter(TimeSpan.FromMinutes(1));
             return;
         }
 
         ProvisionDirectory(plan, claim, storageClass, world);
     }
 
-    private static string? ProvisioningErrorOf(PersistentVolumeClaim claim, StorageClass storageClass)
+    private static bool SchedulesVolumes(World world) => ClusterFeature.VolumeScheduling.IsEnabledIn(
+        world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+
+    private static PersistentVolume? FindVolume(PersistentVolumeClaim claim, World world)
     {
-        if (storageClass.Provisioner != StorageClass.Local)
+        var matching = VolumeFit.Matching(world.All<PersistentVolume>(), claim).ToList();
+        var storageClass = claim.Spec.StorageClassName is { Length: > 0 } className
+            ? world.Get<StorageClass>(null, className) : null;
+
+        // Once a node has been selected for the pod, an existing directory elsewhere is of no use.
+        if (storageClass is null or { Provisioner: StorageClass.Local })
         {
-            return $"provisioner \"{storageClass.Provisioner}\" is not supported: create a"
-                + $" PersistentVolume of class {storageClass.Metadata.Name}, or use storage class local";
+            return claim.SelectedNode is null ? matching.FirstOrDefault() : null;
         }
 
+        if (matching is [] or [{ Spec.ClaimRef: not null }, ..] || !VolumeFit.WaitsForScheduler(storageClass)
+            || (claim.SelectedNode is null && !SchedulesVolumes(world))) return matching.FirstOrDefault();
+
+        // The scheduler reserves a volume, unless the pod got its node from an offer or from its spec.
+        if (claim.Metadata.Annotations?.ContainsKey(ProvisionerAnnotation) == true
+            || PodsOf(claim, world).FirstOrDefault(pod => pod.IsBound)?.Spec.NodeName is not { } node) return null;
+        var labels = world.Get<Node>(null, node)?.Metadata.Labels;
+        return matching.Find(volume => VolumeFit.IsReachable(volume, node, labels));
+    }
+
+    private static void RequestExternalVolume(Plan plan, PersistentVolumeClaim claim, StorageClass storageClass)
+    {
+        var provisioner = storageClass.Provisioner;
+        if (VolumeFit.WaitsForScheduler(storageClass) && claim.SelectedNode is null)
+        {
+            plan.Event(claim, "Normal", "WaitForFirstConsumer",
+                "waiting for the scheduler to choose a node for the first consumer; do not set its spec.nodeName");
+        }
+        else if (provisioner == VolumeFit.NoProvisioner)
+        {
+            plan.Event(claim, "Warning", "ProvisioningFailed",
+                $"no volume matches; create a PersistentVolume of class {storageClass.Metadata.Name}");
+        }
+        else if (claim.Metadata.Annotations?.GetValueOrDefault(ProvisionerAnnotation) != provisioner)
+        {
+            plan.Patch(claim, Metadata("annotations", new JsonObject
+            {
+                [ProvisionerAnnotation] = provisioner,
+                ["volume.beta.kubernetes.io/storage-provisioner"] = provisioner,
+            }));
+        }
+        else
+        {
+            plan.Event(claim, "Normal", "ExternalProvisioning", "Waiting for a volume to be created by the external "
+                + $"provisioner '{provisioner}'; check that it is running, or create a PersistentVolume");
+        }
+    }
+
+    private static string? ProvisioningErrorOf(PersistentVolumeClaim claim, World world)
+    {
         if (claim.Spec.VolumeMode == "Block") return "local volumes do not support volumeMode Block; use Filesystem";
         if (claim.Spec.Selector is not null)
         {
@@ -185,8 +253,8 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
                 + " PersistentVolume with these labels";
         }
 
-        return claim.Spec.AccessModes.Contains("ReadWriteOncePod")
-            ? "local volumes do not support access mode ReadWriteOncePod; use ReadWriteOnce" : null;
+        return claim.Spec.AccessModes.Contains("ReadWriteOncePod") && !SchedulesVolumes(world)
+            ? "ReadWriteOncePod needs the feature volume-scheduling; enable it, or use ReadWriteOnce" : null;
     }
 
     private static void ProvisionDirectory(
@@ -223,7 +291,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         plan.Patch(claim, VolumeNamePatch(name));
     }
 
-    private static IEnumerable<Pod> PodsOf(PersistentVolumeClaim claim, World world) =>
+    internal static IEnumerable<Pod> PodsOf(PersistentVolumeClaim claim, World world) =>
         world.All<Pod>(claim.Metadata.Namespace).Where(pod => pod.Spec.Volumes.Any(
             volume => volume.ClaimNameIn(pod.Metadata.Name) == claim.Metadata.Name));
 

@@ -15,7 +15,8 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
     public static string Name => "persistentvolume-reclaimer";
 
     public static Interest Interest => Interest.For<PersistentVolume>()
-        .Watches<PersistentVolumeClaim>(VolumesOf)
+        .Watches<PersistentVolumeClaim>(VolumesOf, waitForCache: true)
+        .WatchesDeletions<PersistentVolumeClaim>(ReservedFor)
         .WatchesDeletions<Node>(TerminatingVolumesOn);
 
     public Plan Reconcile(PersistentVolume resource, World world)
@@ -34,6 +35,10 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
     private static IEnumerable<ObjectName> VolumesOf(PersistentVolumeClaim claim) =>
         claim.Spec.VolumeName is { Length: > 0 } name ? [new(null, name)] : [];
 
+    private static IEnumerable<ObjectName> ReservedFor(PersistentVolumeClaim claim, World world) =>
+        world.All<PersistentVolume>().Where(volume => volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid)
+            .Select(volume => new ObjectName(null, volume.Metadata.Name));
+
     private static IEnumerable<ObjectName> TerminatingVolumesOn(Node node, World world) => world.All<PersistentVolume>()
         .Where(volume => volume.Metadata.IsBeingDeleted && volume.LocalNode == node.Metadata.Name)
         .Select(volume => new ObjectName(null, volume.Metadata.Name));
@@ -43,9 +48,16 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         var owner = volume.Spec.ClaimRef;
         if (owner?.Uid is not { Length: > 0 } uid) return "Available";
         if (volume.Status.Phase == "Released") return "Released";
+        var claim = world.Get<PersistentVolumeClaim>(owner.Namespace, owner.Name!);
+
+        // The claim was deleted, or got another volume, while this one was being provisioned.
+        var isSurplus = claim?.Metadata.Uid != uid
+            || (claim.Spec.VolumeName is { Length: > 0 } bound && bound != volume.Metadata.Name);
+        if (isSurplus && VolumeFit.HasExternalDeleter(volume)) return "Released";
+
         // A claim missing from the cache may just be late. If the volume was already Bound, the claim was
         // force-deleted.
-        return world.Get<PersistentVolumeClaim>(owner.Namespace, owner.Name!)?.Metadata.Uid == uid ? "Bound"
+        return claim?.Metadata.Uid == uid ? "Bound"
             : volume.Status.Phase == "Bound" ? "Released"
             : volume.Status.Phase ?? "Pending";
     }

@@ -3,6 +3,7 @@ using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
@@ -38,6 +39,10 @@ public static class PlacementPlanner
         CompositePodGroup.Resource, PodGroup.Resource, Pod.Resource,
     ];
 
+    /// <summary>Returns whether a plan can do without a kind, which existing roles and servers may not offer.</summary>
+    public static bool IsOptional(ResourceDescriptor kind) =>
+        kind == CsiKinds.Drivers || kind == CsiKinds.Nodes || kind == CsiKinds.Capacities;
+
     /// <summary>Lists all objects of <see cref="Kinds"/>, in that order, and then the feature switches.</summary>
     public static async Task<List<ResourceObject>> ReadAsync(
         IResourceClient client, CancellationToken cancellationToken)
@@ -45,7 +50,15 @@ public static class PlacementPlanner
         var cluster = new List<ResourceObject>();
         foreach (var resource in Kinds)
         {
-            cluster.AddRange((await client.ListAsync(resource, ListQuery.All, cancellationToken)).Items);
+            try
+            {
+                cluster.AddRange((await client.ListAsync(resource, ListQuery.All, cancellationToken)).Items);
+            }
+            catch (ApiException absent) when (absent.Status.Code is 403 or 404 && IsOptional(resource))
+            {
+                // The plan then assumes that every node can attach every volume. Drivers need their capacities.
+                cluster.RemoveAll(item => IsOptional(item.Resource));
+            }
         }
 
         try
@@ -69,8 +82,10 @@ public static class PlacementPlanner
         IReadOnlyCollection<ResourceObject> cluster, IReadOnlyList<ResourceObject> wanted)
     {
         var byKey = cluster.ToDictionary(item => item.Key);
-        var state = new ClusterState(new((resource, @namespace, name) =>
-            byKey.GetValueOrDefault(new(resource, @namespace, name))));
+        var byKind = cluster.ToLookup(item => item.Resource.Kind);
+        var state = new ClusterState(new(
+            (resource, @namespace, name) => byKey.GetValueOrDefault(new(resource, @namespace, name)),
+            resource => byKind[resource.Kind]));
         foreach (var item in cluster.Concat(wanted.Select(WithoutStartOrder))) state.Apply(new(null, item));
         state.Refresh();
         var places = new Dictionary<string, PlannedPod>();

@@ -21,6 +21,9 @@ public sealed record PlacementConstraints
     /// <summary>The node affinities of the pod's volumes, which must all match.</summary>
     public ImmutableArray<VolumeAffinity> Volumes { get; init; } = [];
 
+    /// <summary>Returns why a node cannot supply the pod's volumes, or null. Its results are cached.</summary>
+    public Func<NodeAttributes, string?>? VolumeFilter { get; init; }
+
     /// <summary>The node to use as long as it has capacity, or null.</summary>
     public string? NominatedNode { get; init; }
 
@@ -66,7 +69,7 @@ public sealed record PlacementConstraints
         }
 
         return HasSpreadLabels(node)
-            ? null
+            ? VolumeFilter?.Invoke(node)
             : "node(s) didn't match pod topology spread constraints (missing required label)";
     }
 

@@ -114,8 +114,8 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
     {
         var admitted = results.Select(result => result.After).OfType<ResourceObject>().ToList();
         if (!admitted.Exists(ManifestPlanner.RunsPods)) return new(results, null);
-        var hidden = PlacementPlanner.Kinds.Where(
-            kind => !api.Authorizer.Allows(caller, AccessRequest.For("list", kind, null))).ToList();
+        var hidden = PlacementPlanner.Kinds.Where(kind => !PlacementPlanner.IsOptional(kind)
+            && !api.Authorizer.Allows(caller, AccessRequest.For("list", kind, null))).ToList();
         if (hidden.Count > 0)
         {
             return new(results, "it needs permission to list, in the whole cluster, "

@@ -34,6 +34,9 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
     private Kubernetes? _client;
     private Task? _launch;
 
+    /// <summary>The path of the kubeconfig for our server.</summary>
+    public string KubeConfig => _scratch["s/kubeconfig"];
+
     /// <summary>Starts both servers on the first call. Skips the test if kube-apiserver is missing.</summary>
     public Task StartAsync()
     {

@@ -3,6 +3,7 @@ using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
+using ControlPlane.Agent.Volumes.External;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Images;
@@ -12,7 +13,8 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 /// <summary>Resolves a container's environment and volumes, for any runtime.</summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class ContainerDependencies(
-    string data, ISourceReader reader, IReadOnlyList<NodeInterface> interfaces, IPodEventRecorder events)
+    string data, ISourceReader reader, IReadOnlyList<NodeInterface> interfaces, IPodEventRecorder events,
+    ExternalVolumes external)
 {
     private readonly VolumeDirectories _volumes = new(data);
 
@@ -45,23 +47,27 @@ internal sealed class ContainerDependencies(
         var services = await reader.ServicesAsync(pod, cancellationToken);
         var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables);
         var paths = new Dictionary<string, string>();
+        var readOnly = new HashSet<string>();
         foreach (var volume in mounted)
         {
+            var request = await RequestOfAsync(pod, container, volume, cancellationToken);
+            if (request.IsReadOnly || volume.PersistentVolumeClaim?.ReadOnly == true) readOnly.Add(volume.Name);
             paths[volume.Name] = volume switch
             {
                 { HostPath: { } host } => PrepareHostPath(pod, container, volume.Name, host),
                 { EmptyDir: not null } => volumes.CreateEmptyDir(volume),
                 _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources,
                     (await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken)).Files),
+                _ when request is not { Csi: null, Nfs: null } => external.Require(request),
                 _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
-                    await ClaimDirectoryAsync(pod, container, claim, node, cancellationToken),
+                    ClaimDirectory(request, container, claim, node),
                 _ => throw new CannotRunException($"volume {volume.Name} has an unsupported type; supported types: "
-                    + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
-                    + "and ephemeral"),
+                    + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim, "
+                    + "ephemeral, csi and nfs"),
             };
         }
 
-        return (environment, volumes.Bind(container, paths, environment));
+        return (environment, volumes.Bind(container, paths, environment, readOnly));
     }
 
     private string PrepareHostPath(Pod pod, Container container, string volume, HostPathSource host)
@@ -69,6 +75,11 @@ internal sealed class ContainerDependencies(
         foreach (var warning in interfaces.Select(one => one.WarningFor(host.Path)).OfType<string>())
         {
             events.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "InterfaceNotServed", warning);
+        }
+
+        if (container.VolumeMounts.Any(mount => mount.Name == volume && mount.MountPropagation is not (null or "None")))
+        {
+            external.PrepareForPropagation(host.Path);
         }
 
         return HostPaths.Prepare(volume, host);
@@ -92,16 +103,37 @@ internal sealed class ContainerDependencies(
         }
     }
 
-    private async Task<string> ClaimDirectoryAsync(
-        Pod pod, Container container, string claim, HostInfo node, CancellationToken cancellationToken)
+    private static string WithFsGroup(Pod pod, string directory)
     {
-        if (await reader.VolumeAsync(pod, claim, cancellationToken) is not { } volume)
+        if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return directory;
+        if (security.FsGroupChangePolicy == "Always") VolumeOwnership.ApplyAlways(directory, group);
+        else VolumeOwnership.ApplyOnRootMismatch(directory, group);
+        return directory;
+    }
+
+    private async Task<MountRequest> RequestOfAsync(
+        Pod pod, Container container, Volume volume, CancellationToken cancellationToken)
+    {
+        if (volume.ClaimNameIn(pod.Metadata.Name) is not { } claim) return new(pod, volume, null);
+        var request = new MountRequest(pod, volume, await reader.VolumeAsync(pod, claim, cancellationToken)
+            ?? throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" is not bound yet"));
+        var isBlock = request.IsBlock && request.Csi is not null;
+        if (isBlock == container.VolumeDevices.Any(device => device.Name == volume.Name)) return request;
+        throw new VolumeMountException(volume.Name, isBlock
+            ? "it has volumeMode Block; list it in volumeDevices instead of volumeMounts"
+            : "it is not a CSI volume with volumeMode Block; list it in volumeMounts instead of volumeDevices");
+    }
+
+    private string ClaimDirectory(MountRequest request, Container container, string claim, HostInfo node)
+    {
+        var (pod, volume) = (request.Pod, request.Persistent!);
+        if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
+        if (volume.Spec.Local is { } local)
         {
-            throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" is not bound yet");
+            var path = HostPaths.Prepare(claim, new(local.Path, "Directory"));
+            return request.IsReadOnly ? path : WithFsGroup(pod, path);
         }
 
-        if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
-        if (volume.Spec.Local is { } local) return HostPaths.Prepare(claim, new(local.Path, "Directory"));
         if (volume.LocalNode == node.Name)
         {
             // The status of a cached volume, or of one that only an earlier release has mounted, records no use.
@@ -111,18 +143,12 @@ internal sealed class ContainerDependencies(
                 || pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses).Any(status =>
                     status.Name == container.Name && status.State.Running is not null);
             var directory = _volumes.Ensure(volume, wasUsed: predatesNode || hasRun);
-            if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return directory;
-            if (security.FsGroupChangePolicy == "Always") VolumeOwnership.ApplyAlways(directory, group);
-            else VolumeOwnership.ApplyOnRootMismatch(directory, group);
-            return directory;
+            return WithFsGroup(pod, directory);
         }
 
         throw new CannotRunException(volume.LocalNode is { } other
             ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node.Name}: remove spec.nodeName"
             : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" has an unsupported type; "
-                + "supported are storage class local, and hostPath and local volumes");
+                + "supported are storage class local, and csi, nfs, hostPath and local volumes");
     }
 }
-
-/// <summary>A claim is not bound to a volume yet.</summary>
-internal sealed class VolumePendingException(string message) : Exception(message);

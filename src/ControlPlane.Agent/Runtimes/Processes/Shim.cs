@@ -67,7 +67,7 @@ internal static class Shim
         done
         while [ "$1" != -- ]; do
           if [ -d "$1" ]; then mkdir -p "$2"; else mkdir -p "${2%/*}"; [ -e "$2" ] || : >"$2"; fi &&
-          mount --rbind "$1" "$2" || exit 126
+          mount BIND "$1" "$2" || exit 126
           if [ "$3" = ro ]; then mount -o remount,bind,ro "$2" || exit 126; fi
           shift 3
         done
@@ -127,8 +127,12 @@ internal static class Shim
         if (mounts.Count > 0)
         {
             var unshare = UnsharePath ?? throw new InvalidOperationException("mounts without unshare");
-            var propagation = mounts.Any(mount => mount.Propagation != MountPropagation.None) ? "slave" : "private";
-            arguments.AddRange([unshare, "--mount", $"--propagation={propagation}", .. start, MountScript, "mounts"]);
+            var propagates = mounts.Any(mount => mount.Propagation != MountPropagation.None);
+            var script = MountScript.Replace(
+                "BIND", propagates ? "--rbind" : "--rbind --make-rprivate", StringComparison.Ordinal);
+
+            // In a private namespace, copies of other pods' CSI mounts would keep their disks busy after an unmount.
+            arguments.AddRange([unshare, "--mount", "--propagation=slave", .. start, script, "mounts"]);
             foreach (var shadow in shadows) arguments.AddRange([shadow.Source, shadow.Target, "shadow"]);
             foreach (var mount in mounts)
             {
@@ -156,7 +160,7 @@ internal static class Shim
         {
             // /proc/PID/cmdline is briefly empty during exec.
             static bool IsBefore(string process) => File.ReadAllText($"/proc/{process}/cmdline") is var line
-                && (line.Length == 0 || line.Contains(MountScript, StringComparison.Ordinal));
+                && (line.Length == 0 || line.Contains(MountScript.Split("BIND")[0], StringComparison.Ordinal));
             var child = File.ReadAllText($"/proc/{pid}/task/{pid}/children").Split(' ')[0];
             return IsBefore(child.Length > 0 ? child : $"{pid}");
         }

@@ -34,6 +34,9 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature HealthCheckPorts { get; } =
         new("health-check-ports", "Serve the healthCheckNodePort of LoadBalancer Services on all nodes");
 
+    public static ClusterFeature VolumeScheduling { get; } =
+        new("volume-scheduling", "Enforce ReadWriteOncePod, and WaitForFirstConsumer for existing volumes");
+
     public static ClusterFeature Reclaim { get; } =
         new("reclaim", "Run preemptible pods on the CPU and memory that other pods request and leave idle");
 
@@ -44,7 +47,7 @@ public sealed record ClusterFeature(string Name, string Description)
     public static IReadOnlyList<ClusterFeature> All { get; } =
     [
         Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts,
-        Reclaim, EarlyReplacement, VersionLevel4,
+        VolumeScheduling, Reclaim, EarlyReplacement, VersionLevel4,
     ];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>

@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Csi;
 
-internal sealed class CsiDriverRules() : StoredKindRules(CsiWarning.Text)
+internal sealed class CsiDriverRules() : StoredKindRules(warning: null)
 {
     public override void Default(JsonObject document)
     {

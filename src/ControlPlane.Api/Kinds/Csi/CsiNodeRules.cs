@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Csi;
 
-internal sealed class CsiNodeRules() : StoredKindRules(CsiWarning.Text)
+internal sealed class CsiNodeRules() : StoredKindRules(warning: null)
 {
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("spec", "drivers"), Cell.Age(document, now)];

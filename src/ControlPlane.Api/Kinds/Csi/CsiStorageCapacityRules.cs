@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Csi;
 
-internal sealed class CsiStorageCapacityRules() : StoredKindRules(CsiWarning.Text)
+internal sealed class CsiStorageCapacityRules() : StoredKindRules(warning: null)
 {
     public override bool IsDeletionAnsweredWithObject => false;
 

@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Csi;
 
-internal sealed class VolumeAttachmentRules() : StoredKindRules(CsiWarning.Text, hasStatus: true)
+internal sealed class VolumeAttachmentRules() : StoredKindRules(warning: null, hasStatus: true)
 {
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {

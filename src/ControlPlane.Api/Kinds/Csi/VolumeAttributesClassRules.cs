@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Csi;
 
-internal sealed class VolumeAttributesClassRules() : StoredKindRules(CsiWarning.Text)
+internal sealed class VolumeAttributesClassRules() : StoredKindRules(warning: null)
 {
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("driverName"), Cell.Age(document, now)];

@@ -21,6 +21,9 @@ public sealed record Node : IResource<Node>
     /// </summary>
     public const string AgentAnnotation = "controlplane.dev/agent-id";
 
+    /// <summary>The taint by which an operator asserts that a node's host is off.</summary>
+    public const string OutOfServiceTaint = "node.kubernetes.io/out-of-service";
+
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
     public NodeSpec Spec { get; init => field = value ?? new(); } = new();
@@ -29,6 +32,9 @@ public sealed record Node : IResource<Node>
 
     [JsonIgnore]
     public bool IsReady => Status.Conditions.IsTrue("Ready");
+
+    [JsonIgnore]
+    public bool IsOutOfService => Spec.Taints.Any(taint => taint.Key == OutOfServiceTaint);
 }
 
 public sealed record NodeSpec
@@ -66,6 +72,9 @@ public sealed record NodeStatus
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public ImmutableArray<NodeAddress> Addresses { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>The attachable volumes that the node may have mounted.</summary>
+    public ImmutableArray<string> VolumesInUse { get; init => field = value.IsDefault ? [] : value; } = [];
 
     [JsonConverter(typeof(SharedPartConverter<NodeSystemInfo>))]
     public NodeSystemInfo? NodeInfo { get; init; }

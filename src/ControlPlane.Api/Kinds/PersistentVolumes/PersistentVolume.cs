@@ -55,6 +55,14 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     public string? LocalNode => Spec.Csi is { Driver: StorageClass.Local } directory
         ? directory.VolumeAttributes?.GetValueOrDefault(NodeAttribute) : null;
 
+    /// <summary>The source of a volume that a CSI driver provides, or null for any other volume.</summary>
+    [JsonIgnore]
+    public CsiVolumeSource? DriverSource => Spec.Csi is { Driver: not StorageClass.Local } source ? source : null;
+
+    /// <summary>Whether several nodes may use the volume at once.</summary>
+    [JsonIgnore]
+    public bool IsMultiNode => Spec.AccessModes.Any(mode => mode is "ReadWriteMany" or "ReadOnlyMany");
+
     /// <summary>The deprecated name of <c>LocalNode</c>.</summary>
     [Obsolete("Use LocalNode.")]
     [JsonIgnore]
@@ -75,13 +83,17 @@ public sealed record VolumeSpec
     /// </summary>
     public ObjectReference? ClaimRef { get; init; }
 
-    /// <summary>The source of an agent-managed directory.</summary>
+    /// <summary>A CSI driver's volume, or an agent-managed directory.</summary>
     public CsiVolumeSource? Csi { get; init; }
 
     public HostPathSource? HostPath { get; init; }
 
     /// <summary>Like <see cref="HostPath"/>, but restricted to the nodes in <see cref="NodeAffinity"/>.</summary>
     public LocalVolumeSource? Local { get; init; }
+
+    public NfsSource? Nfs { get; init; }
+
+    public ImmutableArray<string> MountOptions { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The nodes that can mount the volume, or null for all nodes.</summary>
     public VolumeNodeAffinity? NodeAffinity { get; init; }
@@ -95,9 +107,20 @@ public sealed record VolumeSpec
 }
 
 /// <summary>A CSI volume source.</summary>
-/// <param name="VolumeHandle">The directory's name under the agent's volume directory.</param>
+/// <param name="VolumeHandle">The driver's ID, or the directory's name under the agent's volume directory.</param>
 public sealed record CsiVolumeSource(
-    string Driver = "", string VolumeHandle = "", IReadOnlyDictionary<string, string>? VolumeAttributes = null);
+    string Driver = "", string VolumeHandle = "", IReadOnlyDictionary<string, string>? VolumeAttributes = null)
+{
+    public string? FsType { get; init; }
+
+    public bool? ReadOnly { get; init; }
+
+    public ObjectReference? NodeStageSecretRef { get; init; }
+
+    public ObjectReference? NodePublishSecretRef { get; init; }
+
+    public ObjectReference? NodeExpandSecretRef { get; init; }
+}
 
 public sealed record LocalVolumeSource(string Path = "");
 

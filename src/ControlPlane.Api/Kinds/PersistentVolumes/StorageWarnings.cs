@@ -11,6 +11,7 @@ internal static class StorageWarnings
 {
     private const string Volume = "core.v1.PersistentVolumeSpec", Claim = "core.v1.PersistentVolumeClaimSpec";
     private const string Class = "storage.v1.StorageClass", Policy = "persistentVolumeReclaimPolicy";
+    private const string Driver = "storage.v1.CSIDriverSpec";
     private const string NoCopy = "new volumes are empty; copy the data in a Job";
     private const string IsDirectory = "the volume is a directory on a file system that the node has already mounted";
 
@@ -22,44 +23,54 @@ internal static class StorageWarnings
 
     public static readonly TypeWarning[] All =
     [
-        .. OfClaimOrVolume(Claim),
-        NoEffect(Claim, "dataSourceRef", NoCopy),
-        NoEffect(Claim, "dataSource", NoCopy, claim => !claim.Has("dataSourceRef")),
+        .. WithoutDriver(Claim, IsLocalClaim),
+        NoEffect(Claim, "dataSourceRef", NoCopy, IsLocalClaim),
+        NoEffect(Claim, "dataSource", NoCopy, claim => IsLocalClaim(claim) && !claim.Has("dataSourceRef")),
         NoEffect("core.v1.VolumeResourceRequirements", "limits", "the size of a volume is not enforced"),
 
-        .. OfClaimOrVolume(Volume),
+        .. WithoutDriver(Volume, volume => !HasDriver(volume)),
         new(Volume, WarnAboutSource),
-        NoEffect(Volume, "mountOptions", IsDirectory),
+        NoEffect(Volume, "mountOptions", IsDirectory, volume => !HasDriver(volume) && !volume.Has("nfs")),
         NoEffect(Volume, Policy, "Recycle is treated as Retain", volume => volume.Text(Policy) == "Recycle"),
         About(Volume, Policy, "Delete removes this PersistentVolume, but not its files; remove them on the node",
-            volume => volume.Text(Policy) == "Delete" && volume.CountOf("hostPath", "local") > 0),
+            volume => volume.Text(Policy) == "Delete" && volume.CountOf("hostPath", "local", "nfs") > 0
+                && !IsProvisioned(volume)),
         About(Volume, Policy, "Delete does not remove a volume that is already released; delete the PersistentVolume",
             volume => volume.Text(Policy) == "Delete" && volume.Parent?.Text("status", "phase") == "Released"
-                && volume.Parent.Text("metadata", "deletionTimestamp") == ""),
+                && volume.Parent.Text("metadata", "deletionTimestamp") == "" && !IsProvisioned(volume)),
         NoEffect("core.v1.LocalVolumeSource", "fsType", IsDirectory),
         .. DriverFields.Select(name => NoEffect("core.v1.CSIPersistentVolumeSource", name, IsDirectory, IsLocalDriver)),
         NoEffect("core.v1.CSIPersistentVolumeSource", "readOnly", "set readOnly in the pod's volume",
             source => source.IsTrue("readOnly") && IsLocalDriver(source)),
 
-        new(Class, WarnAboutProvisioner),
+        NoEffect(Driver, "seLinuxMount", "SELinux labels are not applied", driver => driver.IsTrue("seLinuxMount")),
+        NoEffect(Driver, "nodeAllocatableUpdatePeriodSeconds", "the attach limit is read when the driver registers"),
+
         NoEffect(Class, "parameters", "the built-in provisioner has none", IsLocalClass),
         NoEffect(Class, "mountOptions", IsDirectory, IsLocalClass),
         NoEffect(Class, "allowedTopologies", "give the pod a nodeSelector instead", IsLocalClass),
-        NoEffect(Class, "volumeBindingMode",
-            "a claim binds to an existing volume at once; choose the volume with the claim's volumeName or selector",
-            one => one.Text("volumeBindingMode") == "WaitForFirstConsumer" && !IsLocalClass(one)),
+        About(Class, "provisioner", "in-tree provisioners are not supported; install the CSI driver and name it here",
+            one => one.Text("provisioner").Split('/') is ["kubernetes.io", not "no-provisioner"]),
         About(Class, "allowVolumeExpansion", "a claim may request more, but its volume is not expanded",
-            one => one.IsTrue("allowVolumeExpansion") && !IsLocalClass(one)),
+            one => one.IsTrue("allowVolumeExpansion") && one.Text("provisioner") == "kubernetes.io/no-provisioner"),
     ];
 
-    private static TypeWarning[] OfClaimOrVolume(string type) =>
+    private static TypeWarning[] WithoutDriver(string type, Func<ObjectCheck, bool> lacksDriver) =>
     [
-        About(type, "accessModes", "ReadWriteOncePod is not enforced, and not provisioned; use ReadWriteOnce",
-            spec => spec.Value.Texts("accessModes").Contains("ReadWriteOncePod")),
-        About(type, "volumeMode", "there are no block volumes; use Filesystem",
-            spec => spec.Text("volumeMode") == "Block"),
-        NoEffect(type, "volumeAttributesClassName", "agents do not call CSI drivers"),
+        About(type, "volumeMode", "only CSI drivers provide block volumes; use Filesystem",
+            spec => spec.Text("volumeMode") == "Block" && lacksDriver(spec)),
+        NoEffect(type, "volumeAttributesClassName", "only CSI drivers apply it", spec => lacksDriver(spec)),
     ];
+
+    // Admission warns about a data source for other classes of the built-in provisioner.
+    private static bool IsLocalClaim(ObjectCheck claim) =>
+        claim.Value.TextOrNull("storageClassName") is null or "local" && !claim.Has("volumeName");
+
+    private static bool HasDriver(ObjectCheck volume) => volume.Text("csi", "driver") is not ("" or StorageClass.Local);
+
+    private static bool IsProvisioned(ObjectCheck volume) =>
+        volume.Parent?.Text("metadata", "annotations", "pv.kubernetes.io/provisioned-by")
+            is not (null or "" or StorageClass.Local);
 
     private static bool IsLocalClass(ObjectCheck one) => one.Text("provisioner") == StorageClass.Local;
 
@@ -69,20 +80,8 @@ internal static class StorageWarnings
     {
         foreach (var source in PersistentVolumeRules.SourcesOf(spec.Value))
         {
-            if (source is "hostPath" or "local" || (source == "csi" && IsLocalDriver(spec.ChildOrEmpty(source))))
-            {
-                continue;
-            }
-
+            if (source is "hostPath" or "local" or "csi" or "nfs") continue;
             warnings.Add($"{spec.PathOf(source)}: this kind of volume is not supported here");
         }
-    }
-
-    private static void WarnAboutProvisioner(ObjectCheck storageClass, ICollection<string> warnings)
-    {
-        var provisioner = storageClass.Text("provisioner");
-        if (provisioner is StorageClass.Local or "kubernetes.io/no-provisioner") return;
-        warnings.Add($"provisioner: the only built-in provisioner is {StorageClass.Local}; claims of this class"
-            + $" wait until {provisioner} or an administrator creates a PersistentVolume");
     }
 }

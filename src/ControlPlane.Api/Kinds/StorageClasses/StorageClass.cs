@@ -27,6 +27,9 @@ public sealed record StorageClass : IResource<StorageClass>
     /// <summary>The action on a volume when its claim is deleted: <c>Delete</c> or <c>Retain</c>.</summary>
     public string? ReclaimPolicy { get; init; }
 
+    /// <summary><c>Immediate</c> or <c>WaitForFirstConsumer</c>.</summary>
+    public string? VolumeBindingMode { get; init; }
+
     public bool? AllowVolumeExpansion { get; init; }
 }
 

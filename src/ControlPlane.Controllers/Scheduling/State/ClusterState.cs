@@ -43,12 +43,13 @@ internal sealed class ClusterState
     private readonly HashSet<ScheduledPod> _terminating = [];
     private long _lastArrival;
 
-    // Whether a claim, volume or storage class has changed since the pods' volume constraints were last updated.
-    private bool _haveClaimsChanged;
+    // The version of Volumes at which the pods' volume constraints were last updated.
+    private long _volumesVersion;
 
     /// <param name="claims">The source of volume constraints, or null if no pod has claims.</param>
     public ClusterState(VolumeConstraints? claims = null)
     {
+        Volumes = claims;
         _classes = new(Nodes, claims);
         Gangs = new(Nodes);
         Queues = new(Nodes);
@@ -65,6 +66,8 @@ internal sealed class ClusterState
 
     /// <summary>A test hook, called with each pod that enters a round, for fault injection.</summary>
     public Action<ScheduledPod>? OnCandidate { get; init; }
+
+    public VolumeConstraints? Volumes { get; }
 
     public QueueMap Queues { get; }
 
@@ -122,7 +125,7 @@ internal sealed class ClusterState
         }
         else
         {
-            _haveClaimsChanged = true;
+            Volumes?.Invalidate();
         }
     }
 
@@ -132,6 +135,7 @@ internal sealed class ClusterState
         var (view, reclaimed) = (switches?.As<ConfigMap>(), Reclaims);
         IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
+        Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
         if (Reclaims != reclaimed) _version++;
     }
 
@@ -153,8 +157,8 @@ internal sealed class ClusterState
         Offers.Refresh();
         Nominations.Refresh();
         RefreshClasses();
-        if (!_haveClaimsChanged) return;
-        _haveClaimsChanged = false;
+        if (Volumes is null || Volumes.Version == _volumesVersion) return;
+        _volumesVersion = Volumes.Version;
         foreach (var waiting in Waiting) UpdateVolumeConstraints(waiting);
     }
 
@@ -506,6 +510,11 @@ internal sealed class ClusterState
         if (before is null && nodeName is not null) pod.StampAssignment(ref _lastArrival);
         var phase = pod.Phase;
         pod.MoveTo(next, nodeName);
+        if (next == SchedulingPhase.Bound || (before is not null && nodeName is null))
+        {
+            Volumes?.SetNode(pod.Pod.As<Pod>(), nodeName);
+        }
+
         Frameworks.Count(pod);
         pod.Gang?.OnPhaseChanged(pod, phase, next);
         if (next == SchedulingPhase.Waiting) pod.Queue.Add(pod);

@@ -69,6 +69,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         if (nominated is not null) constraints = constraints with { NominatedNode = nominated };
         var neighbors = AffinityTerms.Of(pod, constraints, gang, out var relations);
         var key = written + KeyOf(volumes) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
+        if (volumes?.VolumeFilter is not null) key += $"\nfilter {pod.Metadata.Uid} {claims!.Version}";
         if (_classes.TryGetValue(key, out var known)) return known;
         if (_classes.Count >= ClassCountMax || (_keyChars += key.Length) > KeyCharsMax)
         {
@@ -82,7 +83,12 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         var isSpreading = demand.GetValueOrDefault("cpu") == 0 && demand.GetValueOrDefault("memory") == 0;
         if (volumes is not null)
         {
-            constraints = constraints with { Volumes = volumes.Volumes, Obstacle = volumes.Obstacle };
+            constraints = constraints with
+            {
+                Volumes = volumes.Volumes,
+                VolumeFilter = volumes.VolumeFilter,
+                Obstacle = volumes.Obstacle,
+            };
         }
 
         if (missing is not null) constraints = constraints with { Obstacle = $"Insufficient {missing} on every node" };

@@ -45,7 +45,8 @@ public class ExamplesTests
             // The only expected warnings are those for kinds that are merely stored, and for nginx's IngressClass.
             rules.Warn(document, warnings);
             var isOnlyStored = resource.Plural == "ingressclasses"
-                || (resource.Plural != "servicecidrs" && rules is StoredKindRules);
+                || (resource is { Plural: not "servicecidrs", Group: not "storage.k8s.io" }
+                    && rules is StoredKindRules);
             Assert.True(warnings.Count == (isOnlyStored ? 1 : 0), string.Join('\n', warnings));
         }
     }

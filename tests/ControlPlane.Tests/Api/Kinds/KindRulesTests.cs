@@ -219,7 +219,7 @@ public class KindRulesTests
     }
 
     [Theory]
-    [InlineData("""{"volumes":[{"name":"v","nfs":{}}],"containers":[{"name":"c","image":"b","command":["x"]}]}""", "spec.volumes[0].nfs: this kind of volume is not supported here")]
+    [InlineData("""{"volumes":[{"name":"v","rbd":{}}],"containers":[{"name":"c","image":"b","command":["x"]}]}""", "spec.volumes[0].rbd: this kind of volume is not supported here")]
     [InlineData("""{"containers":[{"name":"c","image":"b","command":["x"],"env":[{"name":"A","value":"1"},{"name":"A","value":"2"}]}]}""", "spec.containers[0].env[1]: hides previous definition of \"A\", which may be dropped when using apply")]
     public void A_field_without_effect_gets_one_warning(string spec, string warning)
     {

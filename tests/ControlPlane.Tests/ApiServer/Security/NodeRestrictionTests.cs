@@ -48,6 +48,62 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
     }
 
     [Fact]
+    public async Task An_agent_accesses_only_the_CSI_objects_and_secrets_of_its_own_volumes()
+    {
+        const string Storage = "/apis/storage.k8s.io/v1";
+        var (team, system) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        var (space, secrets) = ($"/api/v1/namespaces/{team}", $"/api/v1/namespaces/{system}/secrets");
+        using var agent = server.Client(ServerFixture.NodeToken);
+        await CreateAsync(secrets, "controller", "type: Opaque");
+        foreach (var (name, volume, node) in new[] { ("a", "a", "n1"), ("b", "b", "n2"), ("unbound", "b", "n1") })
+        {
+            var claim = await CreateAsync($"{space}/persistentvolumeclaims", name,
+                $"spec: {{accessModes: [ReadWriteOnce], volumeName: {volume}, "
+                    + "resources: {requests: {storage: 1}}}");
+            await CreateAsync($"{space}/pods", name, $$"""
+                spec: {nodeName: {{node}}, containers: [{name: c, image: i}], imagePullSecrets: [{name: controller}],
+                  volumes: [{name: v, persistentVolumeClaim: {claimName: {{name}} } }]}
+                """);
+            if (name != volume) continue;
+            await CreateAsync(secrets, name, "type: Opaque");
+            await CreateAsync("/api/v1/persistentvolumes", name, $$"""
+                spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1},
+                  claimRef: {namespace: {{team}}, name: {{name}}, uid: "{{claim["metadata"]!["uid"]}}"},
+                  csi: {driver: d, volumeHandle: {{name}}, nodeStageSecretRef: {namespace: {{system}}, name: {{name}} },
+                    controllerPublishSecretRef: {namespace: {{system}}, name: controller} } }
+                """);
+            await CreateAsync($"{Storage}/volumeattachments", name,
+                $"spec: {{attacher: d, nodeName: {node}, source: {{persistentVolumeName: {name}}}}}");
+        }
+
+        await ExpectAsync(200, "GET", $"{secrets}/a?pod={team}/a");
+        await ExpectAsync(403, "GET", $"{secrets}/controller?pod={team}/a");
+        await ExpectAsync(403, "GET", $"{secrets}/b?pod={team}/b");
+        await ExpectAsync(403, "GET", $"{secrets}/b?pod={team}/unbound");
+        await ExpectAsync(200, "GET", $"{Storage}/volumeattachments/a");
+        await ExpectAsync(403, "GET", $"{Storage}/volumeattachments/b");
+        await ExpectAsync(200, "PATCH", $"{space}/persistentvolumeclaims/a/status", "status: {capacity: {storage: 2}}");
+        await ExpectAsync(403, "PATCH", $"{space}/persistentvolumeclaims/b/status", "status: {capacity: {storage: 2}}");
+        await ExpectAsync(403, "PATCH", $"{space}/persistentvolumeclaims/a/status", "status: {phase: Lost}");
+        await ExpectAsync(201, "POST", $"{Storage}/csinodes", "{metadata: {name: n1}, spec: {drivers: []}}");
+        await ExpectAsync(403, "POST", $"{Storage}/csinodes", "{metadata: {name: n2}, spec: {drivers: []}}");
+        await ExpectAsync(403, "PATCH", $"{Storage}/csinodes/n2", "spec: {}");
+
+        static string Json(string yaml) => Agent.Runtimes.RuntimeNode.Parse(yaml).ToJsonString();
+
+        async Task<JsonNode> CreateAsync(string path, string name, string yaml)
+        {
+            var (code, body) = await server.SendAsync("POST", path, Json($"metadata: {{name: {name}}}\n{yaml}"));
+            Assert.True(code == 201, $"{body}");
+            return body!;
+        }
+
+        async Task ExpectAsync(int code, string method, string path, string? yaml = null) => Assert.Equal(code,
+            (await ServerFixture.SendAsync(agent, method, path, yaml is null ? null : Json(yaml),
+                method == "PATCH" ? "application/merge-patch+json" : "application/json")).Code);
+    }
+
+    [Fact]
     public async Task An_agents_watch_omits_the_pods_of_other_nodes()
     {
         var space = await server.NewNamespaceAsync();

@@ -1,0 +1,100 @@
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Wire;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Agent.Volumes.External;
+
+/// <summary>The CSI and NFS volumes of this node, each with its own <see cref="VolumeWorker"/>. Thread-safe.</summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
+internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext context, TaskSupervisor tasks)
+{
+    private const string TaskName = "volume-mount";
+
+    private static readonly TimeSpan RepairInterval = TimeSpan.FromSeconds(5);
+
+    private readonly string _directory = Path.Combine(data, "mounts");
+    private readonly VolumesInUse _inUse = new(api);
+    private readonly Dictionary<string, VolumeWorker> _workers = [];
+    private PodRunner? _pods;
+    private volatile bool _knowsAllPods;
+
+    public CsiRegistry Drivers { get; } = new(api, context.Time);
+
+    /// <summary>Resumes the volumes of the last agent. Call it before any pod is synced.</summary>
+    public void Start(PodRunner pods)
+    {
+        _pods = pods;
+        List<MountJournal> found = [];
+        tasks.ForEach(TaskName, Directory.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : [],
+            file => file, file => found.Add(MountJournal.Load(file)));
+
+        // Complete the list before a worker can report it.
+        foreach (var journal in found) _inUse.Set(journal.Record.Key, journal.Record.IsInUse);
+        lock (_workers) found.ForEach(journal => Add(journal));
+        tasks.Every("csi-node", RepairInterval, Drivers.RepairAsync);
+        tasks.Every("volumes-in-use", RepairInterval, _inUse.RepairAsync);
+    }
+
+    /// <summary>Allows unmounting the volumes of pods that are neither on disk nor in the API.</summary>
+    public void OnPodsSynced() => _knowsAllPods = true;
+
+    public void OnNodeChanged(Api.Kinds.Nodes.Node node)
+    {
+        Drivers.OnNodeChanged(node.Metadata);
+        _inUse.OnNodeChanged(node.Status.VolumesInUse);
+    }
+
+    /// <summary>Returns the path at which a volume is mounted for a pod. Otherwise starts mounting it.</summary>
+    /// <exception cref="VolumePendingException">It is being mounted.</exception>
+    /// <exception cref="VolumeMountException">That has failed or takes long. It is retried.</exception>
+    public string Require(MountRequest request)
+    {
+        lock (_workers)
+        {
+            var worker = _workers.GetValueOrDefault(request.Key)
+                ?? Add(new(_directory, new(request.Key, request.Csi?.Driver, request.Csi?.VolumeHandle ?? "", [])));
+            return worker.Require(request);
+        }
+    }
+
+    /// <summary>Prepares a <c>hostPath</c> through which a driver's mounts may propagate.</summary>
+    public void PrepareForPropagation(string hostPath)
+    {
+        if (MountTable.Contains(context.Kubelet.Root, Path.GetFullPath(hostPath))) context.Kubelet.MakeShared();
+    }
+
+    /// <summary>Returns whether a pod has a volume that is not completely unmounted.</summary>
+    public bool HasMounts(string podUid)
+    {
+        lock (_workers) return _workers.Values.Any(worker => worker.Serves(podUid));
+    }
+
+    /// <inheritdoc cref="Plugins.KubeletDirectory.UnmountVolumes"/>
+    public void UnmountAll() => context.Kubelet.UnmountVolumes();
+
+    public IReadOnlyList<VolumeUsage> Usage()
+    {
+        lock (_workers) return [.. _workers.Values.SelectMany(worker => worker.Usage)];
+    }
+
+    private VolumeWorker Add(MountJournal journal)
+    {
+        IMounter mounter = journal.Record.Driver is null ? new NfsMounter(journal, context.Time)
+            : new CsiMounter(journal, Drivers, _inUse, api, context.Kubelet, context.Sources.Tokens);
+        var worker = _workers[journal.Record.Key] = new(journal, mounter, context);
+        tasks.Run(TaskName, async stopping =>
+        {
+            while (true)
+            {
+                await worker.WaitAsync(stopping);
+                await worker.SyncAsync(_pods!, _knowsAllPods, stopping);
+                lock (_workers)
+                {
+                    if (worker.IsIdle && _workers.Remove(journal.Record.Key)) return;
+                }
+            }
+        });
+        return worker;
+    }
+}

@@ -1,0 +1,55 @@
+using System.Security.Cryptography;
+using System.Text;
+using ControlPlane.Agent.Plugins;
+using ControlPlane.Api.Kinds.Csi;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Volumes.External;
+
+/// <summary>One pod's use of a CSI or NFS volume, with the kubelet's names and paths for it. Pure.</summary>
+/// <param name="Persistent">Null for an inline volume.</param>
+internal sealed record MountRequest(Pod Pod, Volume Volume, PersistentVolume? Persistent)
+{
+    /// <summary>Null unless a CSI driver provides the volume.</summary>
+    public CsiVolumeSource? Csi => Volume.Csi is not { } inline ? Persistent?.DriverSource
+        : new(inline.Driver, $"csi-{Sha256(Pod.Metadata.Uid + Volume.Name)}", inline.VolumeAttributes)
+        {
+            FsType = inline.FsType,
+            ReadOnly = inline.ReadOnly,
+            NodePublishSecretRef = inline.NodePublishSecretRef,
+        };
+
+    public NfsSource? Nfs => Volume.Nfs ?? Persistent?.Spec.Nfs;
+
+    public string Name => Persistent?.Metadata.Name ?? Volume.Name;
+
+    /// <summary>Identifies the volume on this node. Pods share a CSI volume, but not an NFS mount.</summary>
+    public string Key => Csi is { } csi ? CsiKinds.UniqueName(csi) : $"nfs/{Pod.Metadata.Uid}/{DirectoryName}";
+
+    public bool IsBlock => Persistent?.Spec.VolumeMode == "Block";
+
+    /// <summary>A pod may list a claim twice, and gets one mount for both.</summary>
+    public bool IsReadOnly => Csi?.ReadOnly == true || Nfs?.ReadOnly == true
+        || (Volume.PersistentVolumeClaim is { } claim && Pod.Spec.Volumes.Select(one => one.PersistentVolumeClaim)
+            .All(other => other?.ClaimName != claim.ClaimName || other.ReadOnly == true));
+
+    public string AccessMode => Persistent?.Spec.AccessModes.FirstOrDefault() ?? "ReadWriteOnce";
+
+    public IEnumerable<string> MountOptions => Persistent?.Spec.MountOptions ?? [];
+
+    // A PersistentVolume can have the name of one of the pod's inline volumes.
+    private string DirectoryName => Persistent is not null
+        && Pod.Spec.Volumes.Any(one => one.Name == Name && one is not { Csi: null, Nfs: null }) ? $"{Name}~pv" : Name;
+
+    public static string Sha256(string text) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
+
+    public string TargetIn(KubeletDirectory kubelet) =>
+        Csi is null ? $"{kubelet.Pods}/{Pod.Metadata.Uid}/volumes/kubernetes.io~nfs/{DirectoryName}"
+        : IsBlock ? $"{kubelet.CsiMounts}/volumeDevices/publish/{Name}/{Pod.Metadata.Uid}"
+        : $"{kubelet.Pods}/{Pod.Metadata.Uid}/volumes/kubernetes.io~csi/{DirectoryName}/mount";
+
+    public string StagingPathIn(KubeletDirectory kubelet) => IsBlock
+        ? $"{kubelet.CsiMounts}/volumeDevices/staging/{Name}"
+        : $"{kubelet.CsiMounts}/{Csi!.Driver}/{Sha256(Csi.VolumeHandle)}/globalmount";
+}

@@ -1,0 +1,266 @@
+using System.Collections.Concurrent;
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Plugins;
+using ControlPlane.Agent.Runtimes.Processes;
+using ControlPlane.Agent.Volumes.External;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Csi;
+using ControlPlane.Tests.Agent.Plugins;
+using ControlPlane.Tests.Agent.Runtimes;
+using ControlPlane.Tests.Controllers.PersistentVolumes;
+using Google.Protobuf;
+using Grpc.Core;
+
+namespace ControlPlane.Tests.Agent.Volumes;
+
+/// <summary>How the agent handles failures, with a driver that bind-mounts one directory for every volume.</summary>
+public sealed class CsiVolumeTests : IAsyncDisposable
+{
+    private const long Bind = 4096;
+
+    private static readonly string Attachment =
+        $"volumeattachments/{CsiKinds.AttachmentName(new("d.test", "data"), "n1")}";
+
+    private readonly StorageCluster _cluster = new();
+    private readonly string _disk = TestAgent.NewDirectory();
+    private readonly ConcurrentQueue<string> _calls = new();
+    private readonly List<CsiCapability> _capabilities = [CsiCapability.Stage];
+    private TestAgent _agent;
+    private UnixGrpcServer? _driver;
+    private CsiPublish? _published;
+    private string _nodeId = "first";
+
+    // Prefixes of calls. A call that hangs has taken effect, and one that is skipped reports success.
+    private volatile string _hangs = "none", _fails = "none", _skips = "none";
+
+    public CsiVolumeTests() => _agent = NewAgent(null);
+
+    private string Kubelet => $"{_agent.Data}/kubelet";
+
+    [Theory(Explicit = true)]
+    [InlineData("Stage")]
+    [InlineData("Publish")]
+    [InlineData("Unpublish")]
+    [InlineData("Unstage")]
+    public async Task An_agent_that_stops_in_any_call_leaks_no_mount_even_if_the_pod_is_gone_by_then(string call)
+    {
+        await StartAsync();
+        _hangs = call;
+        AddPod("p", "data", "true");
+        await AttachAsync();
+        await UntilCalledAsync($"{call} data");
+        await _agent.Host.DisposeAsync();
+        _cluster.Delete("po/p");
+        RecursiveDelete.Delete($"{_agent.Data}/pods");
+        _hangs = "none";
+        await (_agent = NewAgent(_agent.Data)).Host.StartAsync(default);
+
+        await _cluster.UntilAsync(Attachment, one => one is null);
+        Assert.Empty(Directory.GetFileSystemEntries($"{Kubelet}/pods"));
+        Assert.Empty(Directory.GetFileSystemEntries($"{Kubelet}/plugins/kubernetes.io/csi/d.test"));
+        AddPod("again", "data", "grep kept /tmp/v/file && grep ' /tmp/v .*nodev' /proc/mounts");
+        await AttachAsync();
+        await _agent.UntilAsync("again", "Succeeded");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_failure_is_reported_and_a_mount_that_the_driver_leaves_keeps_its_files_and_its_pod()
+    {
+        await StartAsync("attachRequired: false");
+        (_fails, _skips) = ("Publish", "Unpublish");
+        AddPod("p", "data", "sleep 100");
+        await _cluster.UntilEventAsync("NodePublishVolume of driver d.test failed with Internal: broken");
+        _fails = "none";
+        await _agent.UntilAsync("p", "Running");
+        _cluster.Api.DeletePod("p", 1);
+        await _cluster.UntilEventAsync("is still mounted");
+        Assert.NotNull(_cluster.Find("po/p"));
+        Assert.DoesNotContain("Unstage data", _calls);
+
+        _skips = "none";
+        await _cluster.UntilAsync("po/p", pod => pod is null);
+        Assert.True(File.Exists($"{_disk}/file"));
+        Assert.Empty(Directory.GetFiles($"{_agent.Data}/mounts"));
+    }
+
+    [Fact(Explicit = true)]
+    public async Task Another_host_process_does_not_keep_an_unstaged_disk_busy()
+    {
+        await StartAsync("attachRequired: false");
+        AddPod("p", "data", "sleep 100");
+        await _agent.UntilAsync("p", "Running");
+        var isStaged = $"grep -q {Kubelet}/plugins/ /proc/mounts";
+        _cluster.Api.AddPod(
+            "other", TestAgent.Sh($"{isStaged} && touch {_disk}/seen && while {isStaged}; do sleep 0.1; done"));
+        await _cluster.UntilAsync("po/other", _ => File.Exists($"{_disk}/seen"));
+        _hangs = "Unstage";
+        _cluster.Delete("po/p");
+        await _agent.UntilAsync("other", "Succeeded");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task More_hanging_volumes_than_pod_workers_delay_no_other_pod()
+    {
+        await StartAsync("attachRequired: false");
+        _hangs = "Stage stuck";
+        for (var number = 0; number < 10; number++)
+        {
+            _cluster.AddDisk($"stuck{number}");
+            AddPod($"p{number}", $"stuck{number}", "true");
+        }
+
+        await UntilCalledAsync("Stage stuck", 10);
+        AddPod("other", "data", "true");
+        await _agent.UntilAsync("other", "Succeeded");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_returning_agent_kills_the_pod_of_a_detached_volume_and_stages_again_for_its_successor()
+    {
+        await StartAsync();
+        AddPod("old", "data", "trap '' TERM; echo $$$$ > /tmp/v/pid; sleep 100", grace: 100);
+        await AttachAsync();
+        await _cluster.UntilAsync("po/old", _ => File.Exists($"{_disk}/pid"));
+        await _agent.Host.DisposeAsync();
+        _cluster.Patch("no/n1", "spec: {taints: [{key: node.kubernetes.io/out-of-service, effect: NoSchedule}]}");
+        _cluster.Delete("po/old");
+        await _cluster.UntilAsync(Attachment, one => one is null);
+        _cluster.Patch("no/n1", "spec: {taints: null}");
+        AddPod("new", "data", "! grep . /proc/`cat /tmp/v/pid`/cmdline");
+        await AttachAsync();
+        _calls.Clear();
+
+        await (_agent = NewAgent(_agent.Data)).Host.StartAsync(default);
+        await _agent.UntilAsync("new", "Succeeded");
+        Assert.Equal(["Unpublish data", "Unstage data", "Stage data", "Publish data"], _calls.Take(4));
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_pod_gets_its_volume_again_after_all_mounts_were_lost()
+    {
+        await StartAsync("attachRequired: false");
+        AddPod("p", "data", "echo run >> /tmp/v/file; exec sleep 100", policy: "Always");
+        await _cluster.UntilAsync("po/p", _ => File.ReadAllText($"{_disk}/file") == "kept\nrun\n");
+        await _agent.Host.StopAsync(killPods: true, default);
+        Assert.Null(MountTable.FirstBelow(Kubelet));
+        await (_agent = NewAgent(_agent.Data)).Host.StartAsync(default);
+        await _cluster.UntilAsync("po/p", _ => File.ReadAllText($"{_disk}/file") == "kept\nrun\nrun\n");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_driver_that_asks_for_it_applies_fsGroup_itself_and_publishes_again_after_its_restart()
+    {
+        _capabilities[0] = CsiCapability.MountGroup;
+        await StartAsync("attachRequired: false, requiresRepublish: true, fsGroupPolicy: File");
+        AddPod("p", "data", "test `stat -c %g /tmp/v` = 0 && exec sleep 100");
+        await _agent.UntilAsync("p", "Running");
+        Assert.Equal(("7", ""), (_published!.Access.Mount.GroupId, _published.StagingPath));
+        await _driver!.DisposeAsync();
+        _nodeId = "second";
+        await StartDriverAsync();
+        await UntilCalledAsync("Publish data", _calls.Count + 1);
+        await _driver.DisposeAsync();
+        await _cluster.UntilAsync("csinodes/n1", node => node.Count("spec", "drivers") == 0);
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_local_PersistentVolume_gets_the_fsGroup()
+    {
+        await StartAsync();
+        _cluster.AddVolume("local", $"local: {{path: {_disk}}}, nodeAffinity: {{required: {{nodeSelectorTerms: "
+            + "[{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}");
+        _cluster.AddClaim("local", "storageClassName: '', volumeName: local");
+        AddPod("p", "local", "test `stat -c %g /tmp/v/file` = 7");
+        await _agent.UntilAsync("p", "Succeeded");
+    }
+
+    [Fact]
+    public void An_NFS_mount_is_in_the_foreground_and_its_server_is_never_an_option()
+    {
+        Assert.Equal("-t nfs -o bg,fg,ro [fd00::1]:/a /t", string.Join(' ', ArgumentsFor("fd00::1")));
+        Assert.Throws<IOException>(() => ArgumentsFor("--bind"));
+
+        static string[] ArgumentsFor(string server) => NfsMounter.ArgumentsOf(
+            new(new(), new(), new() { Spec = new() { Nfs = new(server, "/a", true), MountOptions = ["bg"] } }), "/t");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_driver is not null) await _driver.DisposeAsync();
+        await _agent.DisposeAsync();
+        await _cluster.DisposeAsync();
+    }
+
+    private TestAgent NewAgent(string? data) =>
+        new(_cluster.Api, data, options => options with { UsageInterval = TimeSpan.FromSeconds(1) });
+
+    private async Task StartAsync(string settings = "")
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root");
+        await File.WriteAllTextAsync($"{_disk}/file", "kept\n");
+        _cluster.Create("csidrivers/d.test", $"spec: {{{settings}}}");
+        _cluster.AddDisk("data");
+        await _agent.Host.StartAsync(default);
+        await StartDriverAsync();
+    }
+
+    private async Task StartDriverAsync()
+    {
+        _driver = await UnixGrpcServer.StartAsync($"{Kubelet}/plugins_registry/d.sock", RespondAsync);
+        await _cluster.UntilAsync("csinodes/n1", node => $"{node}".Contains(_nodeId));
+    }
+
+    private async Task AttachAsync()
+    {
+        await _cluster.UntilAsync(Attachment, one => one is not null);
+        _cluster.Patch(Attachment, "status: {attached: true}");
+    }
+
+    private Task UntilCalledAsync(string prefix, int count = 1) => TestAgent.UntilAsync(
+        () => _calls.Count(call => call.StartsWith(prefix)) >= count, () => string.Join('\n', _calls));
+
+    private void AddPod(string name, string claim, string script, int grace = 1, string policy = "Never") =>
+        _cluster.Api.AddPod(name, TestAgent.Sh(script, policy,
+            main => main["volumeMounts"] = new JsonArray(RuntimeNode.Parse("{name: v, mountPath: /tmp/v}")),
+            pod =>
+            {
+                var volume = RuntimeNode.Parse($"{{name: v, persistentVolumeClaim: {{claimName: {claim}}}}}");
+                (pod["volumes"], pod["terminationGracePeriodSeconds"]) = (new JsonArray(volume), grace);
+                pod["securityContext"] = RuntimeNode.Parse("fsGroup: 7");
+            }));
+
+    private async Task<IMessage> RespondAsync(string method, byte[] request, CancellationToken aborted)
+    {
+        switch (method)
+        {
+            case "GetInfo": return new PluginInfo { Type = "CSIPlugin", Name = "d.test", Versions = { "1.0.0" } };
+            case "NotifyRegistrationStatus": return new CsiEmpty();
+            case "NodeGetInfo": return new CsiNodeInfo { NodeId = _nodeId };
+            case "NodeGetCapabilities":
+                var items = _capabilities.Select(one => new CsiCapabilities.Types.Item { Call = new() { Type = one } });
+                return new CsiCapabilities { Items = { items } };
+        }
+
+        var volume = CsiPath.Parser.ParseFrom(request);
+        var call = $"{method["Node".Length..^"Volume".Length]} {volume.VolumeId}";
+        if (call.StartsWith(_fails)) throw new RpcException(new(StatusCode.Internal, "broken"));
+        if (method == "NodeStageVolume") Mount(_disk, CsiStage.Parser.ParseFrom(request).StagingPath);
+        else if (method == "NodePublishVolume")
+        {
+            var publish = _published = CsiPublish.Parser.ParseFrom(request);
+            Mount(publish.StagingPath is { Length: > 0 } staged ? staged : _disk, publish.TargetPath);
+        }
+        else if (!call.StartsWith(_skips)) MountTable.UnmountBelow(volume.Path);
+
+        _calls.Enqueue(call);
+        if (call.StartsWith(_hangs)) await new TaskCompletionSource().Task.WaitAsync(aborted);
+        return new CsiEmpty();
+
+        static void Mount(string source, string target)
+        {
+            Directory.CreateDirectory(target);
+            if (!MountTable.IsMountPoint(target)) Assert.Equal(0, Native.Mount(source, target, null, Bind, null));
+        }
+    }
+}
