@@ -51,9 +51,9 @@ public static class DashboardEndpoints
         // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);
-        var actions = new ActionEndpoint(new(cluster, history, sources, time));
+        var actions = new ActionEndpoint(new(cluster, history, sources, time, stopping));
         routes.MapTools(sources, login, time, stopping);
-        foreach (var path in PageView.Tabs.Select(tab => tab.Path)
+        foreach (var path in PageView.Tabs.Select(tab => tab.Path).Append(AppKey.Route)
             .Append(ObjectAddresses.Object + "{**object}").Append(ObjectAddresses.Kind + "{**kind}"))
         {
             routes.MapGet(path, async context =>
@@ -97,8 +97,8 @@ public static class DashboardEndpoints
             await actions.ServeAsync(context, session.User, sources.Kinds());
         });
         MapStream("/live", pages.SendAsync);
-        MapStream("/log", (context, view, session, cancellationToken) => view.About is { } about
-            ? logs.SendAsync(context, about, session, cancellationToken) : null);
+        MapStream("/log", (context, view, session, cancellationToken) => view is { About: null, App: null }
+            ? null : logs.SendAsync(context, view, session, cancellationToken));
         foreach (var (name, type) in new[]
         {
             ("dashboard.css", "text/css; charset=utf-8"), ("dashboard.js", "text/javascript; charset=utf-8"),

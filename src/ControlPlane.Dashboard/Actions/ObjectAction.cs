@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
@@ -33,6 +34,10 @@ internal sealed record CreateChange(ResourceDescriptor Resource, string Namespac
     : ActionChange(new DashboardPermission("create", Resource, Namespace));
 
 internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange(DashboardPermission.On("delete", Key));
+
+/// <summary>Releases an earlier version of an app again.</summary>
+internal sealed record RollbackChange(AppKey App, int Number)
+    : ActionChange(new DashboardPermission("update", Deployment.Resource, App.Namespace));
 
 /// <summary>Cordons a node and evicts its pods.</summary>
 internal sealed record DrainChange(string Node)

@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
@@ -52,7 +53,7 @@ internal static class ObjectActions
     {
         var target = new Target(item, cluster, now, number);
         var own = OfKind.TryGetValue(item.Resource, out var actions) ? actions(target).OfType<ObjectAction>() : [];
-        return [.. own, Delete(target)];
+        return [.. own, .. RollBack(target), Delete(target)];
     }
 
     public static string EditCommand(ResourceKey key) =>
@@ -60,6 +61,16 @@ internal static class ObjectActions
 
     private static ObjectAction Delete(Target target) =>
         new("delete", "Delete", target.Command("delete"), new DeleteChange(target.Item.Key, target.Item.Uid));
+
+    private static IEnumerable<ObjectAction> RollBack(Target target)
+    {
+        var labels = target.Document.Object("metadata", "labels");
+        if (target.Item.Resource != ConfigMap.Resource || labels.TextOrNull(AppKey.Label) is not { } name
+            || !int.TryParse(labels.Text(AppKey.ReleaseLabel), CultureInfo.InvariantCulture, out var number)) return [];
+        var app = new AppKey(target.Item.Namespace!, name);
+        var command = $"controlplane app rollback -n {app.Namespace} -a {name} v{number}";
+        return [new("rollback", $"Roll back to v{number}", command, new RollbackChange(app, number))];
+    }
 
     private static ObjectAction Restart(Target target) => new("restart", "Restart", target.Command("rollout restart"),
         target.Spec("template", new JsonObject

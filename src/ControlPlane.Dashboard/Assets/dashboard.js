@@ -286,6 +286,7 @@ function openDialog({ do: name, of, command, number, revision }, label) {
   find('text').hidden = !isEdit;
   find('text').value = isEdit ? pending.before : '';
   showResult('');
+  find('go').disabled = false;
   find('go').textContent = isEdit ? 'Check' : label;
   dialog.showModal();
   if (number) find('number').select();
@@ -301,6 +302,7 @@ async function act(isTrial) {
   const now = pending;
   const { name, of, before, revision } = now;
   find('go').disabled = true;
+  if (name === 'rollback') showResult('Rolling back. This continues if you close the dialog.');
   try {
     const response = await fetch(`/do?at=${encodeURIComponent(of)}`, {
       method: 'POST',

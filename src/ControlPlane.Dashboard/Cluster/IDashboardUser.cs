@@ -18,6 +18,8 @@ public interface IDashboardUser
     /// <summary>Drains nodes through <see cref="Client"/>.</summary>
     INodeDrain Drain { get; }
 
+    IAppAccess Apps { get; }
+
     /// <summary>Applies manifests as this user.</summary>
     IManifestApplier Manifests { get; }
 

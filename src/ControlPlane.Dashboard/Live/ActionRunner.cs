@@ -13,7 +13,8 @@ namespace ControlPlane.Dashboard.Live;
 /// Performs a user's action. Every failure is an <see cref="ApiException"/>, whose message the page displays.
 /// </summary>
 internal sealed class ActionRunner(
-    ClusterWatch cluster, ObjectHistory history, DashboardSources sources, TimeProvider time)
+    ClusterWatch cluster, ObjectHistory history, DashboardSources sources, TimeProvider time,
+    CancellationToken stopping)
 {
     private static readonly WriteQuery Write = new("dashboard") { IsStrict = true };
 
@@ -37,6 +38,8 @@ internal sealed class ActionRunner(
                 it.Resource, it.Namespace, Bytes(it.Document), Write, cancellationToken),
             DeleteChange it => user.Client.DeleteAsync(
                 it.Key, new(DeletePropagation.Background, Uid: it.Uid), cancellationToken),
+            // Continues if the page is closed.
+            RollbackChange it => user.Apps.RollBackAsync(it.App, it.Number, stopping),
             _ => throw new InvalidOperationException($"unsupported action {action.Change}"),
         });
         return new($"Done: {action.Label}, {about.Name}", IsDone: true);

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
@@ -35,13 +37,14 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
         var next = new ObjectCatalog(sources.Kinds());
         var lists = ImmutableDictionary.CreateBuilder<ResourceDescriptor, IReadOnlyList<ResourceObject>>();
         var (kinds, place) = ScopeOf(view, next);
+        var selector = view is { Tab: "Apps", Filter: "" } ? AppKey.Label : null;
         foreach (var kind in kinds.Where(kind => !ObjectCatalog.IsFromSnapshot(kind)))
         {
             var old = last.Lists.GetValueOrDefault(kind);
             var items = old ?? [];
             try
             {
-                var query = new ListQuery(kind.IsNamespaced ? place : null)
+                var query = new ListQuery(kind.IsNamespaced ? place : null, selector)
                 {
                     AtRevision = revision ?? sources.Revisions().Newest,
                 };
@@ -63,7 +66,12 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             Math.Clamp(CooldownFactor * (now - start).TotalSeconds, IntervalSecondsMin, IntervalSecondsMax));
         var isSame = ReferenceEquals(next.Kinds, last.Kinds) && lists.Count == last.Lists.Count
             && lists.All(list => ReferenceEquals(list.Value, last.Lists.GetValueOrDefault(list.Key)));
-        return _catalog = isSame ? last : next with { Lists = lists.ToImmutable() };
+        return _catalog = isSame ? last : next with
+        {
+            Lists = lists.ToImmutable(),
+            Apps = view.Tab != "Apps" ? []
+                : AppRow.Among(lists[ConfigMap.Resource], lists[IngressView.Resource], user.Apps),
+        };
     }
 
     private static (string, long) VersionOf(ResourceObject item) => (item.Uid, item.ResourceVersion);
@@ -77,6 +85,7 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             { About: { } key } when key.Namespace is not null || key.Resource == Namespace.Resource =>
                 (catalog.Listable.Where(kind => kind.IsNamespaced), key.Namespace ?? key.Name),
             { About: not null } => (catalog.Listable, null),
+            { Tab: "Apps" } => ([ConfigMap.Resource, IngressView.Resource], view.Namespace),
             { Tab: "Queues" } => ([Framework.Resource, Offer.Resource], null),
             { Tab: "Resources" } => (catalog.Listable, view.Namespace),
             _ => ([], null),

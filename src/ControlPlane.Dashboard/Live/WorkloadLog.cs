@@ -4,8 +4,8 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Dashboard.Pages;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
@@ -27,14 +27,15 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
-    /// <param name="about">A pod, or any object that owns pods.</param>
+    /// <param name="view">The page of an app, a pod, or any object that owns pods.</param>
     /// <exception cref="ApiException">403 if the user may not read these logs.</exception>
     public async Task SendAsync(
-        HttpContext context, ResourceKey about, DashboardSession session, CancellationToken cancellationToken)
+        HttpContext context, PageView view, DashboardSession session, CancellationToken cancellationToken)
     {
         // The pods of a workload are in its namespace, and those of a cluster-scoped object can be in any.
+        var place = view.App?.Namespace ?? view.About?.Namespace;
         var permission = new DashboardPermission(
-            "get", Pod.Resource, about.Namespace, about.Resource == Pod.Resource ? about.Name : null, "log");
+            "get", Pod.Resource, place, view.About?.Resource == Pod.Resource ? view.About?.Name : null, "log");
         session.User.Require(permission);
         var visible = new VisibleCluster(session.User);
         context.Response.ContentType = "application/x-ndjson";
@@ -76,7 +77,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
         void ReadNewPods()
         {
-            var pods = PodsOf(visible.Of(cluster.Snapshot()), about).ToList();
+            var pods = PodsOf(visible.Of(cluster.Snapshot()), view, place).ToList();
             foreach (var pod in pods) ReadNewRuns(pod, (isDownload ? DownloadLines : TailLines) / pods.Count);
             if (isDownload) readers.Add(("", 0), CompleteAsync(Task.WhenAll(readers.Values)));
         }
@@ -108,9 +109,9 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
     }
 
     // An owner reference can name a UID in another namespace.
-    private static IEnumerable<Pod> PodsOf(ClusterSnapshot snapshot, ResourceKey about) => snapshot.PodsOf(about)
-        .Where(pod => pod.IsBound && (about.Namespace is null || about.Namespace == pod.Metadata.Namespace))
-        .Take(PodsMax);
+    private static IEnumerable<Pod> PodsOf(ClusterSnapshot snapshot, PageView view, string? place) =>
+        (view.About is { } about ? snapshot.PodsOf(about) : view.App!.Pods(snapshot))
+        .Where(pod => pod.IsBound && (place is null || place == pod.Metadata.Namespace)).Take(PodsMax);
 
     private async Task ReadAsync(
         Pod pod, PodLogQuery query, bool withPrevious, ChannelWriter<LogLine> lines,

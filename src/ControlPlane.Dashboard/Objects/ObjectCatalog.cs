@@ -10,6 +10,9 @@ public sealed record ObjectCatalog(ResourceRegistry Kinds)
     /// <summary>The objects that the viewer may list, for kinds that are not read from the snapshot.</summary>
     public ImmutableDictionary<ResourceDescriptor, IReadOnlyList<ResourceObject>> Lists { get; init; } = [];
 
+    /// <summary>The apps in <see cref="Lists"/>, on the pages that show them.</summary>
+    public ImmutableArray<AppRow> Apps { get; init; } = [];
+
     /// <summary>The preferred version of each stored kind. Events are listed once, in the core group.</summary>
     public IEnumerable<ResourceDescriptor> Listable => Kinds.All
         .Where(kind => kind.Verbs.Contains("watch") && kind.Group != "events.k8s.io")

@@ -23,6 +23,7 @@ public sealed record PageView(
     [
         ("/", "Overview"), ("/work", "Workloads"), ("/nodes", "Nodes"), ("/queues", "Queues"),
         ("/cluster", "Cluster"), ("/packing", "Packing"), ("/resources", "Resources"), ("/apply", "Apply"),
+        ("/apps", "Apps"),
     ];
 
     /// <summary>The sections in every page's frame: the displayed time, search results and the kinds.</summary>
@@ -41,6 +42,9 @@ public sealed record PageView(
         new("details", typeof(ObjectDetails), IsAside: true), new("related", typeof(RelatedObjects), IsAside: true),
         new("conditions", typeof(ObjectConditions), IsAside: true),
     ];
+
+    private static readonly ImmutableArray<PageSection> AppSections =
+        [new("verdict", typeof(AppProcesses), IsWide: true), new("releases", typeof(AppReleases), IsWide: true)];
 
     public string ColorBy { get; init; } = ColorModes[0];
 
@@ -84,7 +88,12 @@ public sealed record PageView(
     /// <summary>Why the viewer may not see the object of a detail page, or null.</summary>
     public string? Denial { get; init; }
 
-    public string Title => About?.Name ?? (Listing is null ? Tab : ObjectCatalog.TitleOf(Listing.Kind));
+    /// <summary>The app that the page shows, or null.</summary>
+    public AppKey? App { get; init; }
+
+    public AppRow? ShownApp => Catalog.Apps.FirstOrDefault(app => app.Key == App);
+
+    public string Title => About?.Name ?? App?.Name ?? (Listing is null ? Tab : ObjectCatalog.TitleOf(Listing.Kind));
 
     /// <param name="address">The path and query.</param>
     /// <param name="kinds">The kinds that are currently served.</param>
@@ -116,6 +125,11 @@ public sealed record PageView(
             return view with { About = key, Sections = ObjectSections };
         }
 
+        if (AppKey.Find(path) is { } app)
+        {
+            return view with { Tab = "Apps", App = app, Namespace = app.Namespace, Sections = AppSections };
+        }
+
         if (view.Catalog.Listable.FirstOrDefault(kind => ObjectAddresses.Of(kind) == path) is { } listed)
         {
             return view with
@@ -136,6 +150,7 @@ public sealed record PageView(
                 new("schedules", typeof(Schedules), IsAside: true),
             ],
             "/work" => [new("work", typeof(WorkloadTable))],
+            "/apps" => [new("apps", typeof(AppTable))],
             "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
             "/queues" =>
             [

@@ -20,6 +20,8 @@ internal sealed class DashboardUser(ApiServerHost api, Caller caller) : IDashboa
 
     public INodeDrain Drain => new NodeDrain(api.Client.For(caller));
 
+    public IAppAccess Apps => new DashboardApps(this, caller.Name, api.Logs);
+
     public IManifestApplier Manifests => new DashboardApplier(api, caller);
 
     public bool May(DashboardPermission permission) => api.Authorizer.Allows(caller, RequestFor(permission));

@@ -99,7 +99,7 @@ internal static class AppReports
             ["name"] = store.Name,
             ["release"] = release?.Number,
             ["image"] = release?.Version.Image,
-            ["url"] = ingress is null ? null : AppUrl.UrlOf(ingress.ToDocument())?.Url.AbsoluteUri,
+            ["url"] = ingress is null ? null : AppAddress.UrlOf(ingress.ToDocument())?.Url.AbsoluteUri,
             ["processes"] = new JsonArray([.. processes]),
         };
     }

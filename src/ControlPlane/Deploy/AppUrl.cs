@@ -10,10 +10,10 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands;
-using ControlPlane.Controllers.Acme;
 using ControlPlane.Platform;
 using ControlPlane.Server.Apps;
 using ControlPlane.Server.Messages;
+using static ControlPlane.Server.Apps.AppAddress;
 
 namespace ControlPlane.Deploy;
 
@@ -110,23 +110,5 @@ internal static class AppUrl
         {
             return "its events have the reason, but you may not list them";
         }
-    }
-
-    public static (Uri Url, string Address)? UrlOf(JsonObject ingress)
-    {
-        var host = ingress.Items("spec", "rules").FirstOrDefault().TextOrNull("host");
-        var hasTls = ingress.Items("spec", "tls").Any(tls => tls.Texts("hosts").Contains(host ?? ""))
-            || ingress.Text("metadata", "annotations", CertifiedHosts.Annotation).Split(',').Contains(host);
-        foreach (var entry in ingress.Items("status", "loadBalancer", "ingress"))
-        {
-            // The built-in controller lists the HTTP port and then the HTTPS port. Others usually list none.
-            var port = entry.Items("ports").ElementAtOrDefault(hasTls ? 1 : 0);
-            if (port.At("error") is not null) continue;
-            var address = entry.TextOrNull("ip") ?? entry.Text("hostname");
-            var name = host?.Replace("*", "www") ?? address;
-            return (new UriBuilder(hasTls ? "https" : "http", name, (int)(port.Number("port") ?? -1)).Uri, address);
-        }
-
-        return null;
     }
 }

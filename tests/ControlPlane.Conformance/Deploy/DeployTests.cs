@@ -67,6 +67,32 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 300)]
+    public async Task An_app_is_rolled_back_from_its_page_and_forward_again()
+    {
+        _pool.ServerFlags = " --dashboard-listen 127.0.0.1:0";
+        var kubectl = await StartAsync("usual");
+        await kubectl.OkAsync("label", "node", "machine-1", "controlplane.dev/ingress=true");
+        const string Procfile = $"{Serve}\nworker: echo '<x-injected>' serves $(cat index.html); sleep 1000";
+        await DeployAsync(0, "one", Procfile, "--host", "shop.example");
+        await DeployAsync(0, "two", Procfile);
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        http.DefaultRequestHeaders.Host = "shop.example";
+
+        await using var browser = await Browser.OpenAsync(_pool.Servers["s"], _pool.Scratch);
+        await browser.DoAsync("see Problems", "press 9", "at /apps", "see http://shop.example/", "see 2 of 2",
+            "inspect", "picture apps", "follow #apps .name a", "see serves two", "inspect");
+        foreach (var (release, page) in new[] { ("v1", "one"), ("v2", "two") })
+        {
+            await browser.DoAsync($"click Roll back to {release}", $"see app rollback -n default -a shop {release}",
+                "follow #go", $"see Done: Roll back to {release}", $"see serves {page}");
+            Assert.Equal(page, await http.GetStringAsync($"http://{_pool.AddressOf(1)}"));
+        }
+
+        await browser.DoAsync("see shop v4", "picture app");
+        Assert.Matches("4 +Roll back to v2", (await RunAsync("app", "releases", "-a", "shop")).Output);
+    }
+
+    [SlowFact(budgetSeconds: 300)]
     [Trait("Suite", "Long")]
     [Trait("Part", "registry")]
     public async Task On_containerd_every_kind_of_failure_is_explained_and_keeps_the_running_version()

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
@@ -14,6 +15,7 @@ using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Objects;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Server.Apps;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
@@ -85,7 +87,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         var routes = ((IEndpointRouteBuilder)_app).DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => ((RouteEndpoint)endpoint).RoutePattern.RawText!)
             .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/k/{**kind}", "/login", "/logout"])
-            .Where(route => !Path.HasExtension(route) && route != "/tools/{asset}");
+            .Where(route => !Path.HasExtension(route) && route is not ("/tools/{asset}" or AppKey.Route));
         Assert.Equal(covered.Order(), routes.Order());
     }
 
@@ -111,6 +113,35 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         }
 
         Assert.Superset(new HashSet<string> { "delete", "drain", "run", "scale" }, tried);
+    }
+
+    [Fact]
+    public async Task A_viewer_sees_only_valid_releases_of_their_own_namespace_and_cannot_roll_back()
+    {
+        var (space, other) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        await server.BindAsync(space, space, "ClusterRole", "view");
+        await ReleaseAsync(other, "theirs", 1);
+        string[] malformed = ["{", "[]", """{"number": 1, "number": 2}""", """{"user": "\ud800"}"""];
+        foreach (var (index, text) in malformed.Index()) await ReleaseAsync(space, "malformed", index + 1, text);
+        var first = await ReleaseAsync(space, "shop", 1);
+        await ReleaseAsync(space, "shop", 2);
+
+        using var browser = LogIn(space);
+        Assert.DoesNotMatch("theirs|malformed", await ReadPageAsync(browser, "/apps", $"/apps/{space}/shop"));
+        await ReadPageAsync(browser, "/apps%3Fq=sho", $"/apps/{space}/shop");
+        await ReadPageAsync(browser, $"/apps/{other}/theirs", "has no release, or you may not");
+        Assert.DoesNotContain("data-do", await ReadPageAsync(browser, $"/apps/{space}/shop", "Deploy 1"));
+        Assert.Equal(HttpStatusCode.Forbidden, (await DoAsync(browser, first, "rollback")).StatusCode);
+        Assert.Equal(HttpStatusCode.Forbidden, (await browser.GetAsync($"/log?at=/apps/{other}/theirs")).StatusCode);
+
+        Task<ResourceObject> ReleaseAsync(string place, string app, int number, string? text = null)
+        {
+            var store = new AppStore(server.Host.Client, place, app);
+            var version = new AppVersion(app, place, "image", new Dictionary<string, string>(), 80);
+            var document = new AppRelease(number, version, $"Deploy {number}", "ann").ToConfigMap(store);
+            if (text is not null) document["data"]!["release.json"] = text;
+            return store.CreateAsync(ConfigMap.Resource, document, default);
+        }
     }
 
     [Fact]

@@ -17,6 +17,7 @@ using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Agent;
 using ControlPlane.Tests.Controllers.Scheduling;
@@ -336,6 +337,8 @@ public sealed class DashboardTests
         public bool IsAdministrator => true;
 
         public IResourceClient Client => client;
+
+        public IAppAccess Apps => new DashboardApps(this, "admin", null!);
 
         public INodeDrain Drain => throw new NotSupportedException();
 

@@ -1,0 +1,71 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Http;
+using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Server.Apps;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>Gives the dashboard the code of <c>controlplane app</c>.</summary>
+internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLogs logs) : IAppAccess, ILogSource
+{
+    private const int LogBytesMax = 64 * 1024;
+
+    private static readonly TimeSpan RolloutTimeout = TimeSpan.FromMinutes(5);
+
+    public ReleaseRow? ReleaseOf(ResourceObject configMap)
+    {
+        var metadata = configMap.As<ConfigMap>().Metadata;
+        if (metadata.Labels?.ContainsKey(AppRelease.Label) != true) return null;
+        try
+        {
+            var release = AppRelease.Of(configMap);
+            var version = release.Version;
+            return release.ObjectName != configMap.Name ? null : new(
+                configMap, new(version.Namespace, version.Name), release.Number, release.Description, release.User,
+                metadata.CreationTimestamp, version.Image, version.Processes);
+        }
+        catch (Exception invalid) when (invalid is CommandException or ArgumentException or InvalidOperationException)
+        {
+            // One team's malformed ConfigMap must not break the page for others.
+            return null;
+        }
+    }
+
+    public Uri? UrlOf(ResourceObject ingress) => AppAddress.UrlOf(ingress.ToDocument())?.Url;
+
+    public async Task RollBackAsync(AppKey app, int number, CancellationToken cancellationToken)
+    {
+        var store = new AppStore(user.Client, app.Namespace, app.Name);
+        try
+        {
+            await new AppReleaser(store, this, userName, TextWriter.Null, TextWriter.Null, RolloutTimeout)
+                .RollBackAsync(number, cancellationToken);
+        }
+        catch (CommandException failure)
+        {
+            throw ApiErrors.NotNow(failure.Message);
+        }
+    }
+
+    // The report of a failed rollback quotes the last lines of a process.
+    async Task<Stream> ILogSource.OpenAsync(
+        string @namespace, string pod, LogQuery query, CancellationToken cancellationToken)
+    {
+        user.Require(new("get", Pod.Resource, @namespace, pod, "log"));
+        var tail = new PodLogQuery(@namespace, pod, query.Container!, query.Previous, TailLines: query.TailLines);
+        var text = new MemoryStream();
+        await foreach (var chunk in logs.ReadAsync(tail, cancellationToken))
+        {
+            text.Write(chunk.Span);
+            if (text.Length >= LogBytesMax) break;
+        }
+
+        text.Position = 0;
+        return text;
+    }
+}
