@@ -1,5 +1,6 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
@@ -51,6 +52,7 @@ public static class AgentCleanup
 
         // Loading the mount points releases those of dead runs.
         _ = new MountPoints(data, isLive: _ => false);
+        LogDirectory.Find(data)?.Clear();
         if (Rootless.IsActive) return;
         var kubelet = KubeletDirectory.Find(data);
         kubelet?.UnmountVolumes();

@@ -65,6 +65,12 @@ public sealed record AgentOptions
     /// </summary>
     public string? KubeletDirectory { get; init; } = Plugins.KubeletDirectory.PrivateName;
 
+    /// <summary>
+    /// The parent of the log directories <c>pods</c> and <c>containers</c>, or <c>none</c>. Null for <c>/var/log</c> if
+    /// this agent has <c>/var/lib/kubelet</c>.
+    /// </summary>
+    public string? LogDirectory { get; init; }
+
     /// <summary>The number of nodes to simulate.</summary>
     public int SimulatedNodes { get; init; } = 1;
 

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using System.Net;
+using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Plugins;
@@ -29,6 +31,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
     private readonly KubeletDirectory _kubelet = KubeletDirectory.Acquire(
         options.DataDirectory, options.KubeletDirectory, Rootless.IsActive ? null : KubeletDirectory.Standard);
 
+    private LogDirectory? _logs;
     private ApiRelay? _relay;
     private DateTimeOffset? _registeredAt;
 
@@ -41,21 +44,33 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var sources = CreateSourceReader(journal);
         var volumes = new ExternalVolumes(Path.GetFullPath(data), new(client, name, time),
             new(_kubelet, sources, journal, options.UsageInterval * 3, time, logger), tasks);
-        List<IPluginHandler> plugins = [volumes.Drivers];
+        _logs = LogDirectory.Open(Path.GetFullPath(data), options.LogDirectory,
+            _kubelet.Root == KubeletDirectory.Standard ? LogDirectory.Standard : LogDirectory.Disabled);
+        var exporter = _logs is null ? null : new LogExporter(_logs, tasks, time);
+        var devices = new DeviceInventory(_kubelet.Root, tasks, time);
+        var registrar = new DeviceRegistrar(_kubelet.DevicePlugins, devices, client, name, journal, time);
+        List<IPluginHandler> plugins = [volumes.Drivers, devices];
         NodeInterface[] interfaces =
         [
             NodeInterface.Csi(_kubelet.Root),
-            NodeInterface.Devices(null),
-            NodeInterface.Logs(null),
+            NodeInterface.Devices(_kubelet.Root) with { MissingFeature = () => registrar.MissingFeature },
+            NodeInterface.Logs(_logs?.Root),
         ];
-        var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal, volumes);
+        var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal, volumes)
+        {
+            Devices = new(Path.GetFullPath(data), devices, time),
+        };
         var runtime = CreateRuntime(node, network, sources, dependencies, journal);
         node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
+        node = node with { AddDevices = devices.AddTo };
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
         status.HasMounts = volumes.HasMounts;
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
         var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle);
-        var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter);
+        var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter)
+        {
+            LogExporter = exporter,
+        };
         var recovered = new RecoveredPods(runner, name, sources.CachedVolume, time, logger);
         var meter = new ProcessMeter(runner, runtime, name, time);
         var recorder = new UsageRecorder(meter.History, runner, runtime, name, data, time, logger);
@@ -64,6 +79,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var reporter = new RevocableReporter(client, name, time, logger);
         var collector = CreateImageCollector();
         List<IAsyncDisposable> owned = [reporter, recorder, meter, runner, probes, status, journal, runtime];
+        if (exporter is not null) owned.Add(exporter);
         if (client is HttpResourceClient { Connection: var connection })
         {
             owned.Add(_relay = new(data, () => _servers.All.Prepend(connection.CurrentServer), time, logger));
@@ -84,8 +100,16 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 admitter.OnNodeChanged(latest);
                 reporter.OnNodeChanged(latest);
             },
-            Serve = new PluginWatcher(_kubelet.PluginsRegistry, plugins, journal, tasks, time).Start,
-            Release = _kubelet.Release,
+            Serve = () =>
+            {
+                registrar.Start(tasks);
+                new PluginWatcher(_kubelet.PluginsRegistry, plugins, journal, tasks, time).Start();
+            },
+            Release = () =>
+            {
+                exporter?.ClearsOnDispose = true;
+                _kubelet.Release();
+            },
             Start = () =>
             {
                 _relay?.Resume();
@@ -93,6 +117,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 recovered.Recover(runtime.PersistedPods());
                 tasks.Run("pod-recovery", stopping => recovered.RunAsync(options.ConfirmationTimeout, stopping));
                 tasks.Every("image-gc", ImageCollector.Interval, collector.Collect);
+                exporter?.Start();
                 recorder.Load();
                 tasks.Every("usage-history", options.UsageInterval, recorder.Sample);
                 if (runtime.ReclaimObstacle is null) tasks.Run("reclaim", reclaim.RunAsync);
@@ -144,9 +169,12 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(node), sources, dependencies,
                 journal, tasks, network, options.Time, options.LogSizeMaxBytes, CreateRegistryInvoker())
             : new ProcessRuntime(
-                options.DataDirectory, [.. options.HiddenDirectories, _kubelet.Root], () => GetHostInfo(node),
+                options.DataDirectory, HiddenDirectories(), () => GetHostInfo(node),
                 dependencies, tasks, options.Time, options.LogSizeMaxBytes, CreateImageContainers(sources, journal),
                 network);
+
+    private string[] HiddenDirectories() =>
+        [.. options.HiddenDirectories, _kubelet.Root, .. _logs is null ? [] : new[] { _logs.Pods, _logs.Containers }];
 
     private HostInfo GetHostInfo(NodeIdentity node)
     {

@@ -17,8 +17,9 @@ internal sealed class FileLogSource : LogSource
         _floorPath = stem + ".floor";
     }
 
+    // Remembered, because an open log can outlive its pod's directory.
     public override long Floor =>
-        File.Exists(_floorPath) ? new FileInfo(_floorPath).Length * LogRotator.DropSizeBytes : 0;
+        new FileInfo(_floorPath) is { Exists: true } floor ? field = floor.Length * LogRotator.DropSizeBytes : field;
 
     public override long Length => RandomAccess.GetLength(_log);
 

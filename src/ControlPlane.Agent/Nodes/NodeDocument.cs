@@ -19,6 +19,9 @@ internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Ca
     /// <summary>The condition's transition time: a restart can add or change it while the node stays ready.</summary>
     public DateTimeOffset? ReclaimProbedAt { get; init; }
 
+    /// <summary>Adds the resources of device plug-ins to a status.</summary>
+    public Action<JsonObject>? AddDevices { get; init; }
+
     /// <summary>Whether the node is simulated and runs no real containers.</summary>
     public bool IsSimulated => Labels.ContainsKey(Node.SimulatedLabel);
 }
@@ -106,6 +109,7 @@ internal static class NodeDocument
                 new JsonObject { ["type"] = "Hostname", ["address"] = node.Name }),
             ["nodeInfo"] = SystemInfo(node.SystemInfo),
         };
+        node.AddDevices?.Invoke(status);
         if (pressure.Limitations is not { } limits) return status;
         var limited = Condition(
             "ContainersLimited", limits.Length > 0, "MachineLacksFeature", "NothingMissing", "", now, since);

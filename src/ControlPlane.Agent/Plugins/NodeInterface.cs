@@ -21,13 +21,22 @@ internal sealed record NodeInterface(string Name, string Standard, string[] Entr
     public static NodeInterface Logs(string? servedAt) =>
         new("container log files", "/var/log", ["pods", "containers"], servedAt, "--log-dir");
 
+    /// <summary>Returns the name of a feature that the interface waits for, or null.</summary>
+    public Func<string?>? MissingFeature { get; init; }
+
     /// <summary>Returns the warning for a <c>hostPath</c>, or null.</summary>
     public string? WarningFor(string hostPath)
     {
         var path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(hostPath, "/"));
         var isMeant = path == Standard || Entries.Any(entry => MountTable.Contains($"{Standard}/{entry}", path));
+        if (isMeant && path != Standard && MissingFeature?.Invoke() is { } feature)
+        {
+            return $"hostPath {path}: {Name} are disabled; run `controlplane feature enable {feature}`";
+        }
+
         return !isMeant || ServedAt == Standard ? null
-            : ServedAt is null ? $"hostPath {path}: this node does not serve {Name}; run the pod on another node"
+            : ServedAt is null ? $"hostPath {path}: this node does not serve {Name}; "
+                + $"start the agent as root with {Flag} {Standard}"
             : $"hostPath {path}: this node serves {Name} in {ServedAt}; mount {ServedAt}{path[Standard.Length..]}, "
                 + $"or start the agent as root with {Flag} {Standard}";
     }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
 using System.Threading.Channels;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
@@ -72,12 +73,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
     {
         var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol ?? default;
         var isHttp2 = protocol.Span.SequenceEqual("h2"u8);
-        if (isHttp2)
-        {
-            connection.Transport = new DuplexPipe(
-                new AuthorityFilter(connection.Transport.Input), connection.Transport.Output);
-        }
-
+        if (isHttp2) connection.Transport = AuthorityFilter.Wrap(connection.Transport);
         return next(connection);
     };
 
@@ -102,8 +98,6 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
         opening.CopyTo(bytes);
         return Preface.StartsWith(bytes[..(int)opening.Length]);
     }
-
-    private sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
     private sealed class HandoffEndPoint : EndPoint
     {
@@ -140,8 +134,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
     /// </summary>
     private sealed class HandedOffConnection(ConnectionContext connection) : ConnectionContext
     {
-        private readonly DuplexPipe _transport = new(
-            new AuthorityFilter(connection.Transport.Input), connection.Transport.Output);
+        private readonly IDuplexPipe _transport = AuthorityFilter.Wrap(connection.Transport);
         private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public Task Ended => _ended.Task;

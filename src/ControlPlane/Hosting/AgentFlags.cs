@@ -42,6 +42,11 @@ internal static class AgentFlags
         "Directory for the sockets and mounts of CSI drivers and device plug-ins, absolute or relative to the agent's "
             + "data directory (default: /var/lib/kubelet, or `kubelet` without root or if that is taken).");
 
+    public static readonly Setting<string> LogDirectory = Table.Text(
+        "log-dir", "DIR",
+        "Parent of the directories `pods` and `containers`, which have container logs for log shippers, or `none` "
+            + "(default: /var/log if this agent has /var/lib/kubelet).");
+
     public static readonly Setting<ImmutableDictionary<string, string>> Labels = Table.Add(
         "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.",
         NodeFlagParser.ParseLabels);

@@ -23,6 +23,9 @@ os.execv(sys.argv[1], sys.argv[1:])'
 
 case $kind in
 usual) ;;
+standard-paths)
+  for own in /run /var/lib /var/log; do mount -t tmpfs own $own; done
+  unset CONTROLPLANE_KUBELET_DIR ;;
 firewall | installed)
   # The policies of Docker and ufw, and the one port that docs/guides/networking.md asks to open.
   iptables-nft -P FORWARD DROP

@@ -64,6 +64,7 @@ internal sealed class CriConfigs(string data)
         // Omit the default PATH: containerd adds the image's variables, and the image's PATH must win.
         var variables = environment.Where(pair => pair is not { Key: "PATH", Value: ContainerEnvironment.DefaultPath });
         var stem = new PodDirectory(data, pod.Metadata.Uid).Stem(container.Name, attempt);
+        var byIsDevice = mounts.ToLookup(mount => mount.DevicePermissions is not null);
         return new()
         {
             Metadata = new() { Name = container.Name, Attempt = (uint)attempt },
@@ -72,7 +73,8 @@ internal sealed class CriConfigs(string data)
             Args = { container.Args.Select(word => VariableExpansion.Expand(word, environment)) },
             WorkingDirectory = container.WorkingDir ?? "",
             Variables = { variables.Select(pair => new RunVariable { Name = pair.Key, Value = pair.Value }) },
-            Mounts = { mounts.Select(MountOf) },
+            Mounts = { byIsDevice[false].Select(MountOf) },
+            Devices = { byIsDevice[true].Select(DeviceOf) },
             Labels = { Labels },
             LogPath = Path.GetRelativePath(data, CriLog.PathOf(stem)),
             Stdin = container.Stdin == true,
@@ -85,6 +87,9 @@ internal sealed class CriConfigs(string data)
             },
         };
     }
+
+    private static RunDevice DeviceOf(BindMount mount) =>
+        new() { Source = mount.Source, Target = mount.Target, Permissions = mount.DevicePermissions };
 
     private static RunMount MountOf(BindMount mount) => new()
     {

@@ -86,7 +86,7 @@ internal sealed class OciRuntime : IHostRuntime
             var network = _sandboxes.NetworkOf(pod) is not { } made ? null : _network.Connect(
                 pod, container, made, PodNetworks.LinkTo(made.Address), isFirst: container == 0 && attempt == 0);
             var node = await ApiAddress.ResolveAsync(_node(), _network, network, _time, cancellationToken);
-            var (variables, volumes) = await _dependencies.ResolveAsync(
+            var (variables, volumes, devices) = await _dependencies.ResolveAsync(
                 pod, specification, node, image, cancellationToken);
             if (attempt == 0 && VolumeFiller.WantedBy(pod, specification).Any())
             {
@@ -102,6 +102,8 @@ internal sealed class OciRuntime : IHostRuntime
             var config = _configs.ContainerOf(pod, specification, attempt, image, variables,
                 TerminationMessages.AddMount(mounts, specification, stem), target,
                 ContainerResources.OomScoreOf(pod, specification, node.Allocatable));
+            config.Annotations.Add(devices.Annotations);
+            config.CdiDevices.Add(devices.CdiDevices.Select(device => new CriName { Text = device.Name }));
             var sandboxConfig = await _sandboxes.ConfigOfAsync(pod, cancellationToken);
             var id = await RunAsync(
                 new() { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config }, stem, cancellationToken);

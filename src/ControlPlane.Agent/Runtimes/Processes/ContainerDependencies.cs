@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
@@ -18,12 +19,14 @@ internal sealed class ContainerDependencies(
 {
     private readonly VolumeDirectories _volumes = new(data);
 
+    public required DeviceAllocator Devices { get; init; }
+
     /// <summary>
     /// Reads the objects that the container references and populates its volumes. Throws the exceptions that
     /// <see cref="StartFailures"/> handles.
     /// </summary>
     /// <param name="image">Null for a host process.</param>
-    public async Task<(Dictionary<string, string> Environment, List<BindMount> Mounts)> ResolveAsync(
+    public async Task<(ContainerVariables Environment, List<BindMount> Mounts, DeviceGrant Devices)> ResolveAsync(
         Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
     {
         // The ingress proxy can use its token volume without a mount.
@@ -45,7 +48,16 @@ internal sealed class ContainerDependencies(
         }
 
         var services = await reader.ServicesAsync(pod, cancellationToken);
-        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables);
+        var assigned = await Devices.PrepareAsync(pod, container.Name, cancellationToken);
+        var devices = ContainerDevices.Of(container, assigned, isHostProcess: image is null);
+        foreach (var field in devices.Ignored)
+        {
+            events.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "CdiEditIgnored",
+                $"The agent does not apply the {field} of a CDI spec; only containerd with CDI enabled does");
+        }
+
+        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables,
+            devices.Grant.Variables, Devices.AssignsGpus);
         var paths = new Dictionary<string, string>();
         var readOnly = new HashSet<string>();
         foreach (var volume in mounted)
@@ -67,7 +79,8 @@ internal sealed class ContainerDependencies(
             };
         }
 
-        return (environment, volumes.Bind(container, paths, environment, readOnly));
+        var mounts = volumes.Bind(container, paths, environment, readOnly);
+        return (environment, [.. mounts, .. devices.Mounts], devices.Grant);
     }
 
     private string PrepareHostPath(Pod pod, Container container, string volume, HostPathSource host)

@@ -109,7 +109,7 @@ internal sealed class ProcessRuntime : IHostRuntime
             var network = networking?.SetUpPod(
                 pod, container, directory.Network, isFirst: container == 0 && attempt == 0);
             var node = await ApiAddress.ResolveAsync(_node(), _network, network, _time, cancellationToken);
-            var (environment, mounts) = await _dependencies.ResolveAsync(
+            var (environment, mounts, _) = await _dependencies.ResolveAsync(
                 pod, specification, node, image, cancellationToken);
             if (image is null)
             {

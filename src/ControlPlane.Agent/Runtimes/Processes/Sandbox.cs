@@ -48,6 +48,9 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
 
         foreach (var hiddenPath in hidden.Where(hiddenPath => !IsBelow(hiddenPath, Temporary)))
         {
+            // A log shipper mounts the host's /var/log in order to see its subdirectories.
+            var parent = Path.GetDirectoryName(hiddenPath);
+            if (parent != "/" && volumes.Any(volume => volume.Source == parent && volume.Target == parent)) continue;
             if (!covers.Any(cover => IsBelow(hiddenPath, cover.Target)))
             {
                 covers.Add(new(directory.MaskDirectory(covers.Count), hiddenPath, IsReadOnly: false));

@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
@@ -29,6 +30,9 @@ internal static class StartFailures
             PodSandboxException =>
                 Retry("ContainerCreating", SandboxRetryInterval) with { EventReason = "FailedCreatePodSandBox" },
             VolumePendingException => Retry("ContainerCreating", VolumeRetryInterval),
+            DevicePendingException { IsFailure: false } => Retry("ContainerCreating", VolumeRetryInterval),
+            DevicePendingException =>
+                Retry("ContainerCreating", RetryInterval) with { EventReason = "FailedAllocateDevices" },
             ContainerStartException or IOException or UnauthorizedAccessException or SpawnException
                 or SourceUnavailableException => Retry("CreateContainerError", RetryInterval),
             _ => null,

@@ -40,6 +40,9 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature Reclaim { get; } =
         new("reclaim", "Run preemptible pods on the CPU and memory that other pods request and leave idle");
 
+    public static ClusterFeature DevicePlugins { get; } =
+        new("device-plugins", "Let device plug-ins register with agents, and give their devices to containers");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } =
         new("version-level-4", "Allow the kinds and formats of 0.3; servers can then never roll back to 0.2");
@@ -47,7 +50,7 @@ public sealed record ClusterFeature(string Name, string Description)
     public static IReadOnlyList<ClusterFeature> All { get; } =
     [
         Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts,
-        VolumeScheduling, Reclaim, EarlyReplacement, VersionLevel4,
+        VolumeScheduling, Reclaim, EarlyReplacement, DevicePlugins, VersionLevel4,
     ];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>

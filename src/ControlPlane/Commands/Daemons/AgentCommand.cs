@@ -63,6 +63,7 @@ internal static class AgentCommand
         Runtime = given.Get(AgentFlags.Runtime).Kind,
         ContainerdSocket = given.Get(AgentFlags.Runtime).Socket,
         KubeletDirectory = given.Find(AgentFlags.KubeletDirectory),
+        LogDirectory = given.Find(AgentFlags.LogDirectory),
         Registries = given.Find(AgentFlags.Registries) ?? RegistryAddresses.Default,
         MemoryCapacityBytes = given.FindValue(AgentFlags.MemoryCapacity),
         UsageInterval = given.Get(AgentFlags.UsageInterval),

@@ -22,7 +22,7 @@ internal static class DevFlags
             Default = "127.0.0.1:8080",
         },
         AgentFlags.SimulatedNodes, AgentFlags.Runtime, AgentFlags.Registries, AgentFlags.UsageInterval,
-        AgentFlags.KubeletDirectory,
+        AgentFlags.KubeletDirectory, AgentFlags.LogDirectory,
         ServerFlags.EtcdListen, ServerFlags.EtcdTls, ServerFlags.EtcdServers,
         ServerFlags.ClusterCidr, ServerFlags.ServiceRange, ServerFlags.AllowedOrigins, ServerFlags.MesosListen,
         .. LogSettings.Rows,

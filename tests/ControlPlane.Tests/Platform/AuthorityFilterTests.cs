@@ -1,8 +1,9 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using ControlPlane.Etcd.Hosting;
+using ControlPlane.Platform;
+using ControlPlane.Tests.Etcd;
 
-namespace ControlPlane.Tests.Etcd.Hosting;
+namespace ControlPlane.Tests.Platform;
 
 public sealed class AuthorityFilterTests
 {
@@ -21,7 +22,10 @@ public sealed class AuthorityFilterTests
     [InlineData("0F68747470733A2F2F5B3A3A315D3A32", "075B3A3A315D3A32")]
     // Huffman-coded http://a-1: 100111 01001 01001 101011 1011100 011000 011000 00011 010110 00001, padded with ones.
     [InlineData("889D29AEE30C0D60FF", "03612D31")]
-    public async Task An_authority_that_is_a_url_loses_its_scheme(string authority, string? expected)
+    // Plain /a, and Huffman-coded %2Fa: 010101 00010 1100001 00011.
+    [InlineData("022F61", "0175")]
+    [InlineData("83545847", "0175")]
+    public async Task An_authority_that_is_a_url_or_a_path_becomes_a_host(string authority, string? expected)
     {
         var sent = Headers(authority);
         var wanted = expected is null ? sent : Headers(expected);

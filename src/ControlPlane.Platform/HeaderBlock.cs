@@ -1,10 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 
-namespace ControlPlane.Etcd.Hosting;
+namespace ControlPlane.Platform;
 
 /// <summary>
-/// The subset of HPACK (RFC 7541) needed to find a literal <c>:authority</c> in a header block and strip its scheme.
+/// The subset of HPACK (RFC 7541) needed to find a literal <c>:authority</c> in a header block and correct it.
 /// </summary>
 /// <remarks>
 /// The receiver's dynamic table gets the shorter value. That never changes what an index refers to: the entry can only
@@ -21,7 +21,7 @@ internal static class HeaderBlock
     private static readonly Dictionary<(int Bits, int Code), char> Symbols = MakeSymbols();
 
     /// <summary>
-    /// Strips the scheme from the authority. Returns false if it has none or the block cannot be parsed.
+    /// Strips a scheme, or replaces a path. Returns false if there is neither, or the block cannot be parsed.
     /// </summary>
     public static bool TryCorrectAuthority(ReadOnlySpan<byte> block, [NotNullWhen(true)] out byte[]? corrected)
     {
@@ -41,8 +41,8 @@ internal static class HeaderBlock
             var authority = isCoded ? Decode(value) : Encoding.ASCII.GetString(value);
             var scheme = Schemes.FirstOrDefault(
                 scheme => authority is not null && authority.StartsWith(scheme, StringComparison.Ordinal));
-            if (scheme is null) return false;
-            var plain = Encoding.ASCII.GetBytes(authority![scheme.Length..]);
+            if (scheme is null && authority is not ['/' or '%', ..]) return false;
+            var plain = Encoding.ASCII.GetBytes(scheme is null ? "u" : authority![scheme.Length..]);
             // Longer values need a multi-byte length. No realistic host and port is that long.
             if (plain.Length >= 127) return false;
             corrected = [.. block[..start], (byte)plain.Length, .. plain, .. block[at..]];
@@ -81,7 +81,7 @@ internal static class HeaderBlock
     }
 
     /// <summary>
-    /// Decodes a Huffman string. Returns null if it has a character that cannot occur in a scheme, host or port.
+    /// Decodes a Huffman string. Returns null if it has a character that the table lacks.
     /// </summary>
     private static string? Decode(ReadOnlySpan<byte> coded)
     {
@@ -110,17 +110,16 @@ internal static class HeaderBlock
     }
 
     /// <summary>
-    /// Builds the Huffman table of RFC 7541, appendix B, for the characters of hosts and ports. Codes of equal length
+    /// Builds the Huffman table of RFC 7541, appendix B, for the characters of URLs and paths. Codes of equal length
     /// are consecutive.
     /// </summary>
     private static Dictionary<(int Bits, int Code), char> MakeSymbols()
     {
         var symbols = new Dictionary<(int, int), char>();
         Add(5, 0b00000, "012aceiost");
-        Add(6, 0b010110, "-./3456789");
-        Add(6, 0b100010, "_bdfghlmnpru");
-        Add(7, 0b1011100, ":");
-        Add(7, 0b1110100, "jkqvwxyz");
+        Add(6, 0b010100, " %-./3456789=A_bdfghlmnpru");
+        Add(7, 0b1011100, ":BCDEFGHIJKLMNOPQRSTUVWYjkqvwxyz");
+        Add(8, 0b11111000, "&*,;XZ");
         Add(13, 0b1111111111011, "[");
         Add(13, 0b1111111111100, "]");
         return symbols;

@@ -2,11 +2,11 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 
-namespace ControlPlane.Etcd.Hosting;
+namespace ControlPlane.Platform;
 
 /// <summary>
-/// Rewrites an HTTP/2 <c>:authority</c> header that contains a URL. etcdctl sends <c>http://127.0.0.1:2379</c> as the
-/// authority for per-member calls such as status and snapshot. Go servers accept that, but Kestrel resets the stream.
+/// Rewrites an HTTP/2 <c>:authority</c> header that is a URL or a path. etcdctl sends <c>http://127.0.0.1:2379</c> for
+/// per-member calls, and device plug-ins the path of a socket. Go servers accept that, but Kestrel resets the stream.
 /// </summary>
 /// <remarks>
 /// A frame is the length (3 bytes), type (1), flags (1), stream ID (4) and payload. Filtering stops at the first
@@ -29,6 +29,8 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
     private ReadOnlySequence<byte> _corrected;
     private long _approved = PrefaceSize;
     private bool _isDone;
+
+    public static IDuplexPipe Wrap(IDuplexPipe pipe) => new DuplexPipe(new AuthorityFilter(pipe.Input), pipe.Output);
 
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
@@ -149,4 +151,6 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
         frame = corrected;
         return true;
     }
+
+    private sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }

@@ -1,0 +1,141 @@
+using System.Collections.Concurrent;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Plugins;
+using ControlPlane.Api.Documents;
+using ControlPlane.Platform;
+using Grpc.Core;
+
+namespace ControlPlane.Agent.Devices;
+
+/// <summary>A registered device plug-in and its latest list of devices.</summary>
+internal sealed class DeviceEndpoint(DevicePlugin.DevicePluginClient client, DeviceOptions options)
+{
+    public DevicePlugin.DevicePluginClient Client => client;
+
+    public DeviceOptions Options => options;
+
+    /// <summary>Null until the plug-in has sent its list.</summary>
+    public IReadOnlyList<DeviceHealth>? Devices { get; set; }
+
+    public DateTimeOffset? LostAt { get; set; }
+
+    public IEnumerable<string> Healthy => (LostAt is null ? Devices ?? [] : [])
+        .Where(device => device.Health == "Healthy").Select(device => device.Id);
+}
+
+/// <summary>The resources that device plug-ins offer on this node. Thread-safe.</summary>
+internal sealed partial class DeviceInventory : IPluginHandler
+{
+    private const string Version = "v1beta1";
+
+    // As in the kubelet: the devices of a lost plug-in count as unhealthy for this long, and then as absent.
+    private static readonly TimeSpan LossGracePeriod = TimeSpan.FromMinutes(5);
+
+    // After a restart of the agent, the node keeps its status for this long while plug-ins register again.
+    private static readonly TimeSpan StartGracePeriod = TimeSpan.FromSeconds(30);
+
+    // The value is null for a resource that only an earlier run has seen. Its pods must wait for the plug-in.
+    private readonly ConcurrentDictionary<string, DeviceEndpoint?> _endpoints = new();
+    private readonly string _namesFile;
+    private readonly TaskSupervisor _tasks;
+    private readonly TimeProvider _time;
+    private readonly DateTimeOffset _startedAt;
+
+    public DeviceInventory(string kubeletRoot, TaskSupervisor tasks, TimeProvider time)
+    {
+        (_tasks, _time, _startedAt) = (tasks, time, time.GetUtcNow());
+        _namesFile = Path.Combine(kubeletRoot, "controlplane-device-resources");
+        foreach (var name in File.Exists(_namesFile) ? File.ReadAllLines(_namesFile) : []) _endpoints[name] = null;
+    }
+
+    public string Type => "DevicePlugin";
+
+    /// <summary>Whether the cluster's feature switch has been seen on.</summary>
+    public bool IsEnabled { get; set; }
+
+    public bool Manages(string resource) => _endpoints.ContainsKey(resource);
+
+    /// <returns>Null unless the plug-in is connected and has listed its devices.</returns>
+    public DeviceEndpoint? Find(string resource) =>
+        _endpoints.GetValueOrDefault(resource) is { LostAt: null, Devices: not null } endpoint ? endpoint : null;
+
+    public async Task RegisterAsync(PluginInfo plugin, CancellationToken cancellationToken)
+    {
+        if (!IsEnabled) throw new IOException("run `controlplane feature enable device-plugins`");
+        if (!plugin.Versions.Contains(Version))
+        {
+            throw new IOException($"the version \"{string.Join(',', plugin.Versions)}\" is unsupported; use {Version}");
+        }
+
+        if (!ExtendedResourceName().IsMatch(plugin.Name))
+        {
+            throw new IOException($"the resource name \"{plugin.Name}\" is invalid; use one like example.com/gpu");
+        }
+
+        var channel = UnixGrpc.Open(plugin.Endpoint);
+        try
+        {
+            var client = new DevicePlugin.DevicePluginClient(channel);
+            var endpoint = new DeviceEndpoint(
+                client, await client.GetDevicePluginOptionsAsync(new(), cancellationToken: cancellationToken));
+            lock (_endpoints)
+            {
+                var names = string.Join('\n', _endpoints.Keys.Union([plugin.Name]));
+                AtomicFile.Write(_namesFile, names, AtomicFile.OwnerOnly, Durability.PowerLoss);
+                _endpoints[plugin.Name] = endpoint;
+            }
+
+            _tasks.Run("device-watch", stopping => WatchAsync(endpoint, channel, stopping));
+        }
+        catch
+        {
+            channel.Dispose();
+            throw;
+        }
+    }
+
+    public void Deregister(PluginInfo plugin)
+    {
+        // The end of its watch marks a plug-in as lost.
+    }
+
+    /// <summary>Sets the resources in a Node's status, or in a patch for it.</summary>
+    public void AddTo(JsonObject status)
+    {
+        var now = _time.GetUtcNow();
+        foreach (var (name, endpoint) in _endpoints.ToArray().OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        {
+            if (endpoint?.Devices is null && now - _startedAt < StartGracePeriod) continue;
+            var count = now - endpoint?.LostAt > LossGracePeriod ? 0 : endpoint?.Devices?.Count ?? 0;
+            status.ObjectOrNew("capacity")[name] = $"{count}";
+            status.ObjectOrNew("allocatable")[name] = $"{endpoint?.Healthy.Count() ?? 0}";
+        }
+    }
+
+    private async Task WatchAsync(DeviceEndpoint endpoint, IDisposable channel, CancellationToken stopping)
+    {
+        try
+        {
+            using var watch = endpoint.Client.ListAndWatch(new(), cancellationToken: stopping);
+            await foreach (var list in watch.ResponseStream.ReadAllAsync(stopping))
+            {
+                endpoint.Devices = [.. list.Devices.DistinctBy(device => device.Id)];
+            }
+        }
+        catch (RpcException)
+        {
+            // The plug-in has exited. It registers again when it starts.
+        }
+        finally
+        {
+            if (!stopping.IsCancellationRequested) endpoint.LostAt = _time.GetUtcNow();
+            channel.Dispose();
+        }
+    }
+
+    [GeneratedRegex(@"^(?!requests\.|.*kubernetes\.io/|controlplane\.dev/)(?=[^/]{1,244}/)"
+        + @"([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.(?!/)|(?=/)))+/[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?\z")]
+    private static partial Regex ExtendedResourceName();
+}

@@ -1,0 +1,98 @@
+using System.IO.Compression;
+using ControlPlane.Agent.Logs;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Harness;
+using ControlPlane.Platform;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Agent.Logs;
+
+public sealed class LogExporterTests : IDisposable
+{
+    private const string Stamp = "2026-01-02T03:04:05.000000000Z stdout";
+
+    private readonly Scratch _scratch = new();
+    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero));
+
+    [Fact]
+    public void Lines_are_copied_once_across_a_crash_and_long_ones_are_split()
+    {
+        var full = new string('x', 16 * 1024);
+        Copy("one\r\n\ntw");
+        var cursor = File.ReadAllBytes(_scratch["cursor"]);
+        Copy($"o\n{full}\n{full}y\nlast");
+        File.WriteAllBytes(_scratch["cursor"], cursor);
+        Copy("", hasEnded: true);
+        Copy("", hasEnded: true);
+
+        string[] records = ["F one", "F ", "F two", $"F {full}", $"P {full}", "F y", "F last"];
+        Assert.Equal(string.Concat(records.Select(one => $"{Stamp} {one}\n")), File.ReadAllText(_scratch["0.log"]));
+    }
+
+    [Fact]
+    public void Rotation_keeps_five_files_and_compresses_the_older_ones()
+    {
+        for (var line = 0; line < 8; line++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            Copy($"{line}\n", fileBytesMax: 1);
+        }
+
+        string[] suffixes = ["10.gz", "11.gz", "12.gz", "13"];
+        Assert.Equal(suffixes.Select(suffix => $"0.log.20260102-0304{suffix}").Prepend("0.log"),
+            Directory.GetFiles(_scratch.DirectoryPath, "0*").Select(Path.GetFileName).Order(StringComparer.Ordinal));
+        using var oldest = new StreamReader(
+            new GZipStream(File.OpenRead(_scratch["0.log.20260102-030410.gz"]), CompressionMode.Decompress));
+        Assert.EndsWith(" F 4\n", oldest.ReadToEnd());
+    }
+
+    [Fact]
+    public void Dropped_output_is_skipped()
+    {
+        File.WriteAllBytes(_scratch["raw.floor"], [0]);
+        Copy(new string('\0', LogRotator.DropSizeBytes) + "cut\nwhole\n");
+        Assert.Equal($"{Stamp} F whole\n", File.ReadAllText(_scratch["0.log"]));
+    }
+
+    [Fact]
+    public async Task A_pod_that_is_deleted_at_once_is_exported_and_an_agent_deletes_only_its_own_entries()
+    {
+        await using var tasks = new TaskSupervisor(NullLogger.Instance, _time);
+        await using var first = Run("a", "job");
+        await using var second = Run("b", new string('n', 253));
+        new PodDirectory(_scratch["a"], "a").Delete();
+        first.CopyAll();
+        second.CopyAll();
+        first.Sweep();
+        Assert.Equal([$"{Stamp} F a\n", $"{Stamp} F b\n"], Links().Select(File.ReadAllText));
+        Assert.All(Links(), link => Assert.Matches(@"/(job|n+)_shop_main-[0-9a-f]{64}\.log$", link));
+
+        first.Sweep();
+        Assert.Equal([$"{Stamp} F b\n"], Links().Select(File.ReadAllText));
+        Assert.Null(LogDirectory.Open(_scratch["b"], LogDirectory.Disabled));
+        Assert.Empty(Links().Concat(Directory.GetDirectories(_scratch["log/pods"])));
+
+        IEnumerable<string> Links() => Directory.GetFiles(_scratch["log/containers"]).Order();
+
+        LogExporter Run(string uid, string name)
+        {
+            var exporter = new LogExporter(LogDirectory.Open(_scratch[uid], _scratch["log"])!, tasks, _time);
+            File.WriteAllText(new PodDirectory(_scratch[uid], uid).PrepareRun("main", 0) + ".log", uid);
+            var pod = new Pod { Metadata = new() { Namespace = "shop", Name = name, Uid = uid } };
+            exporter.Observe(pod, "main", 0, hasEnded: true);
+            return exporter;
+        }
+    }
+
+    public void Dispose() => _scratch.Dispose();
+
+    private void Copy(string output, bool hasEnded = false, long fileBytesMax = 1 << 20)
+    {
+        File.AppendAllText(_scratch["raw.log"], output);
+        using var source = FileLogSource.Open(_scratch["raw"])!;
+        var writer = new CriLogWriter(_scratch["0.log"], _scratch["cursor"], _time, fileBytesMax);
+        Assert.True(writer.Copy(source, hasEnded));
+    }
+}
