@@ -73,6 +73,17 @@ public sealed class ImageRegistry
     public Task<bool> TryRepairAsync(string path, CancellationToken cancellationToken) =>
         Sync.TryRepairAsync(BlobStore.BlobAt(path), cancellationToken);
 
+    /// <summary>Tags an image, unless the repository lacks it. The caller authorizes the user.</summary>
+    public async Task TagAsync(
+        string @namespace, string name, string digest, string tag, CancellationToken cancellationToken)
+    {
+        // No blob is accessed, so the namespace's UID is not needed.
+        var repository = new ImageRepository(@namespace, "", name);
+        var images = _tags.In(await _context.Store.ReadAsync(cancellationToken), repository);
+        if (images.FirstOrDefault(one => one.Spec.Digest == digest) is not { } image) return;
+        await _tags.PutAsync(repository, image.Spec with { Tag = tag }, () => { }, cancellationToken);
+    }
+
     /// <summary>Asks all servers which blobs they lack. Without images, it asks none.</summary>
     /// <param name="isForChange">See <see cref="BlobSync.ReportAsync"/>. If false, this needs no quorum.</param>
     /// <exception cref="StoreUnavailableException">There is no quorum.</exception>

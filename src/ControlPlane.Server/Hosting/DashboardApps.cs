@@ -1,8 +1,10 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Images;
 using ControlPlane.Client.Http;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Server.Apps;
@@ -17,6 +19,9 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
 
     private static readonly TimeSpan RolloutTimeout = TimeSpan.FromMinutes(5);
 
+    /// <summary>The registry in which a rollback moves <c>latest</c>, or null.</summary>
+    public ImageRegistry? Images { get; init; }
+
     public ReleaseRow? ReleaseOf(ResourceObject configMap)
     {
         var metadata = configMap.As<ConfigMap>().Metadata;
@@ -29,7 +34,7 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
                 configMap, new(version.Namespace, version.Name), release.Number, release.Description, release.User,
                 metadata.CreationTimestamp, version.Image, version.Processes);
         }
-        catch (Exception invalid) when (invalid is CommandException or ArgumentException or InvalidOperationException)
+        catch (CommandException)
         {
             // One team's malformed ConfigMap must not break the page for others.
             return null;
@@ -45,6 +50,10 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
         {
             await new AppReleaser(store, this, userName, TextWriter.Null, TextWriter.Null, RolloutTimeout)
                 .RollBackAsync(number, cancellationToken);
+            bool May(string verb) => user.May(new(verb, ImageTag.Resource, app.Namespace));
+            if (Images is null || !May("create") || !May("update")) return;
+            var digest = (await store.CurrentAsync(cancellationToken)).Version.Image.Split('@')[^1];
+            await Images.TagAsync(app.Namespace, app.Name, digest, "latest", cancellationToken);
         }
         catch (CommandException failure)
         {

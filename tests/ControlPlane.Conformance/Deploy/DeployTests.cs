@@ -86,6 +86,8 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
             await browser.DoAsync($"click Roll back to {release}", $"see app rollback -n default -a shop {release}",
                 "follow #go", $"see Done: Roll back to {release}", $"see serves {page}");
             Assert.Equal(page, await http.GetStringAsync($"http://{_pool.AddressOf(1)}"));
+            Assert.EndsWith(await kubectl.OkAsync("get", "imagetag/shop.latest", "-o", "jsonpath={.spec.digest}"),
+                await kubectl.OkAsync("get", "deployment/shop-web", "-o", "jsonpath={..image}"));
         }
 
         await browser.DoAsync("see shop v4", "picture app");

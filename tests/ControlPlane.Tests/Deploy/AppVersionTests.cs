@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Controllers.Acme;
 using ControlPlane.Harness;
 using ControlPlane.Server.Apps;
 
@@ -50,6 +51,19 @@ public sealed class AppVersionTests
 
         var ingress = App("b").IngressOf((App("a") with { Host = "shop.example" }).IngressOf(null));
         Assert.Equal("shop.example", Assert.Single(ingress.Items("spec", "rules")).Text("host"));
+    }
+
+    [Theory]
+    [InlineData("a.test", "b.test,a.test", "https")]
+    [InlineData("a.test", "b.test", "http")]
+    [InlineData("xn--.1.2.999", "", "http")]
+    [InlineData("a-label-that-is-longer-than-dns-allows-but-that-an-ingress-accepts-anyway.test", "", "http")]
+    public void The_URL_is_HTTPS_once_its_host_has_a_certificate(string host, string certified, string scheme)
+    {
+        var ingress = (App("a") with { Host = host }).IngressOf(null);
+        ingress.Metadata().ObjectOrNew("annotations")[CertifiedHosts.Annotation] = certified;
+        ingress["status"] = JsonNode.Parse("""{"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}""");
+        Assert.Equal($"{scheme}://{host}/", AppAddress.UrlOf(ingress)?.Url.AbsoluteUri);
     }
 
     private static AppVersion App(string command) =>
