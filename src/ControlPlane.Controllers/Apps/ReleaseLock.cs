@@ -21,7 +21,7 @@ namespace ControlPlane.Controllers.Apps;
 /// </summary>
 public sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
 {
-    public const string AppLabel = "controlplane.dev/app", Label = "controlplane.dev/release-lock";
+    public const string AppLabel = AppLabels.App, Label = "controlplane.dev/release-lock";
 
     /// <summary>A lock that is seen unchanged for this long is abandoned. Clocks are never compared.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromSeconds(30);

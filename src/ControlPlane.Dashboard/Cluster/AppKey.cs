@@ -6,8 +6,8 @@ namespace ControlPlane.Dashboard.Cluster;
 /// <summary>Identifies an app, whose objects share a label.</summary>
 public sealed record AppKey(string Namespace, string Name)
 {
-    public const string Label = "controlplane.dev/app", ProcessLabel = "controlplane.dev/process";
-    public const string ReleaseLabel = "controlplane.dev/release";
+    public const string Label = AppLabels.App, ProcessLabel = AppLabels.Process;
+    public const string ReleaseLabel = AppLabels.Release;
     public const string Route = "/apps/{namespace}/{name}";
 
     public string Address => $"/apps/{Namespace}/{Name}";

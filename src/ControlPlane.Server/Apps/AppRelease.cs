@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Resources;
 using ControlPlane.Server.Messages;
 
@@ -9,7 +10,7 @@ namespace ControlPlane.Server.Apps;
 /// <param name="User">As reported by the client that made the release.</param>
 internal sealed record AppRelease(int Number, AppVersion Version, string Description, string User, string Time = "")
 {
-    public const string Label = "controlplane.dev/release";
+    public const string Label = AppLabels.Release;
 
     private const string DataKey = "release.json";
 

@@ -3,9 +3,9 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers.Apps;
 using ControlPlane.Server.Messages;
 
 namespace ControlPlane.Server.Apps;
@@ -17,7 +17,7 @@ namespace ControlPlane.Server.Apps;
 internal sealed partial record AppVersion(
     string Name, string Namespace, string Image, IReadOnlyDictionary<string, string> Processes, int Port)
 {
-    public const string AppLabel = ReleaseLock.AppLabel, ProcessLabel = "controlplane.dev/process";
+    public const string AppLabel = AppLabels.App, ProcessLabel = AppLabels.Process;
 
     /// <summary>The pod annotation that holds <see cref="VersionOf"/>.</summary>
     public const string VersionAnnotation = "controlplane.dev/app-version";
