@@ -46,11 +46,15 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var forecastAt = time.GetTimestamp();
+        List<PodActor> borrowers = [];
         try
         {
             while (true)
             {
-                var hasBorrowers = Live.Any(actor => Reclaiming.IsRevocable(actor.Pod));
+                // The OOM killer can be faster than this loop.
+                if (borrowers.Exists(actor => actor.State?.FailedBy == StopCause.MemoryShort)) Withdraw();
+                borrowers = [.. Live.Where(actor => Reclaiming.IsRevocable(actor.Pod))];
+                var hasBorrowers = borrowers.Count > 0;
                 if (hasBorrowers) RelievePressure();
                 if (time.GetElapsedTime(forecastAt) >= interval || (hasBorrowers && !_hasLent))
                 {
@@ -138,15 +142,19 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     private IEnumerable<ControlGroup> CgroupsOf(PodActor actor) =>
         actor.Running().Select(run => runtime.CgroupOf(actor.Pod, run.Container, run.Attempt)).OfType<ControlGroup>();
 
+    // Otherwise a victim's replacement would be placed here again.
+    private void Withdraw()
+    {
+        (_offer, _withheldUntilRound) = (null, _round + NodeForecast.SamplesPerPeriod);
+        Interlocked.Exchange(ref _eviction, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+    }
+
     private void Evict(List<Borrower> victims, string cause)
     {
         foreach (var actor in victims.Select(victim => runner.Find(victim.Pod.Metadata.Uid)).OfType<PodActor>())
         {
             if (!_evicted.Add(actor.Uid)) continue;
-
-            // Otherwise the replacement would be placed here again.
-            (_offer, _withheldUntilRound) = (null, _round + NodeForecast.SamplesPerPeriod);
-            Interlocked.Exchange(ref _eviction, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+            Withdraw();
             logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
             var eviction = PodInput.Stop.Revocation(cause);
             runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
