@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Boots Debian's kernel with systemd in qemu, runs the published binary there as a service, and checks that a container
 # gets its files, its network and its limits from cgroup v2. The guest is made of Debian's packages, for either
-# architecture. Takes a few minutes.
+# architecture. It also checks a borrower's idle class and eviction. Takes a few minutes.
+# CONTROLPLANE_TEST_BINARY, an absolute path, skips the publishing.
 # usage, as root on Debian with qemu-system-x86 or qemu-system-arm, kmod and cpio: tests/cgroup-v2.sh [amd64|arm64]
 set -euo pipefail
 processor=${1:-amd64}
@@ -33,8 +34,13 @@ version=$(ls kernel/lib/modules)
 depmod --basedir start/guest "$version"
 cp start/guest/bin/busybox start/bin/ && cp start/guest/bin/busybox image/bin/
 
-(cd "$project" && dotnet publish -r "$runtime" -v quiet -p:RunAnalyzers=false \
-  --artifacts-path "$scratch/build" -o "$scratch/start/guest/opt")
+if [ -n "${CONTROLPLANE_TEST_BINARY:-}" ]; then
+  install -D "$CONTROLPLANE_TEST_BINARY" start/guest/opt/controlplane
+  qemu+=(-cpu max) # The native binary needs AVX2.
+else
+  (cd "$project" && dotnet publish -r "$runtime" -v quiet -p:RunAnalyzers=false \
+    --artifacts-path "$scratch/build" -o "$scratch/start/guest/opt")
+fi
 
 # An archive as `docker save` writes it.
 for name in sh cat grep nslookup sleep unshare httpd wget; do ln -s busybox "image/bin/$name"; done
@@ -78,17 +84,50 @@ spec:
     resources: {limits: {memory: 20Mi, cpu: 500m}}
     volumeMounts: [{name: site, mountPath: /site}]
 END
+cat > start/guest/opt/owner.yaml <<'END'
+apiVersion: controlplane.dev/v1
+kind: Queue
+metadata: {name: batch}
+spec: {tier: preemptible}
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: batch, labels: {controlplane.dev/queue: batch}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: owner}
+spec: {containers: [{name: c, image: "shell:1", args: [sleep 1000], resources: {requests: {cpu: 1800m}}}]}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: borrower, namespace: batch}
+spec:
+  containers:
+  - name: borrower
+    image: shell:1
+    args: ['echo "borrower score: $(cat /proc/self/oom_score_adj)"; sleep 1000']
+    resources: {requests: {cpu: 500m}}
+END
 cat > start/guest/opt/check <<'END'
 export HOME=/run
 cd /run
 ip link set lo up
 /opt/controlplane image load --data data/agent /opt/image.tar
-/opt/controlplane dev --data data --apply /opt/pod.yaml &
+/opt/controlplane dev --data data --usage-interval 1s --apply /opt/pod.yaml &
 for try in $(seq 100); do grep -qs '"isOver":true' data/agent/pods/*/state.json && break; sleep 2; done
 [ "$try" -lt 100 ] || /opt/controlplane describe pod limited --kubeconfig data/kubeconfig
 cat data/agent/pods/*/logs/c/0.log
 grep -o '"reason":"[A-Za-z]*"' data/agent/pods/*/state.json
 echo "groups left: $(find /sys/fs/cgroup/controlplane -mindepth 1 -type d | wc -l)"
+
+/opt/controlplane apply -f /opt/owner.yaml --kubeconfig data/kubeconfig
+for try in $(seq 60); do grep -hs score data/agent/pods/*/logs/borrower/0.log && break; sleep 2; done
+grep -H . /sys/fs/cgroup/controlplane-revocable/cpu.idle /sys/fs/cgroup/controlplane-revocable/cgroup.events
+
+# Leave 200 MiB, which is below the borrowers' threshold and above that of regular pods.
+mkdir ballast && mount -t tmpfs -o size=100% ballast ballast
+fallocate -l "$(awk '/MemAvailable/ { print int($2 / 1024) - 200 }' /proc/meminfo)M" ballast/file
+for try in $(seq 30); do grep -ho 'capacity was revoked[^"]*' data/agent/pods/*/state.json && break; sleep 1; done
+/opt/controlplane get pod owner --kubeconfig data/kubeconfig
 END
 cat > start/guest/etc/systemd/system/check.service <<'END'
 [Unit]
@@ -112,11 +151,12 @@ END
 chmod +x start/init
 (cd start && find . | cpio --quiet -o -H newc) > start.cpio
 
-timeout --foreground 400 "${qemu[@]}" -smp 2 -m 4G -nographic -no-reboot -nic none -kernel kernel/boot/vmlinuz-* \
+timeout --foreground 600 "${qemu[@]}" -smp 2 -m 4G -nographic -no-reboot -nic none -kernel kernel/boot/vmlinuz-* \
   -initrd start.cpio -append "console=$console quiet panic=-1 hostname=guest" < /dev/null | tee console
 
 for wanted in 'answered by the service' 'Address: 10.96.0.99' 'no user namespace' 'memory.max:20971520' \
-  'cpu.max:50000 100000' 'pids.max:[0-9]' '"reason":"OOMKilled"' 'groups left: 0'; do
+  'cpu.max:50000 100000' 'pids.max:[0-9]' '"reason":"OOMKilled"' 'groups left: 0' 'borrower score: 1000' \
+  'cpu.idle:1' 'populated 1' 'was revoked: the node was low on memory' 'owner *1/1 *Running *0'; do
   grep -aq "$wanted" console || { echo "the guest did not say: $wanted"; exit 1; }
 done
 echo "containers work on $processor, and limits hold in cgroup v2"
