@@ -10,7 +10,8 @@ namespace ControlPlane.Benchmarks.Reclaim;
 /// Measures batch work and latency with reclaiming off and on, at a fifth of the request and after a jump to all of it.
 /// </summary>
 /// <param name="seconds">The length of each of the four phases.</param>
-internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds)
+/// <param name="batchMilli">The CPU request and limit of a batch pod.</param>
+internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds, int batchMilli)
 {
     private const double LowLoad = 0.2;
 
@@ -18,7 +19,6 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds)
     private const string Work = "for (1..100) { $x = sqrt($x + $_) for 1..1e6; syswrite STDOUT, '.' }";
 
     private static readonly int ServiceMilli = 700 * Environment.ProcessorCount;
-    private static readonly int BatchMilli = 150 * Environment.ProcessorCount;
 
     private double _requestSeconds;
 
@@ -41,7 +41,7 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds)
             node, $$"""{"cpu":"{{ServiceMilli}}m"}""", "nginx", "-e", "stderr", "-c", "/nginx.conf");
         await Task.Delay(TimeSpan.FromSeconds(1));
         _requestSeconds = Enumerable.Range(0, 101).Select(_ => Fetch(Stopwatch.GetTimestamp())).Order().ElementAt(50);
-        await cluster.SubmitBatchAsync(node, $$"""{"cpu":"{{BatchMilli}}m","memory":"32Mi"}""", Work);
+        await cluster.SubmitBatchAsync(node, $$"""{"cpu":"{{batchMilli}}m","memory":"32Mi"}""", Work);
         await LoadAsync(LowLoad, 8);
         Console.WriteLine("reclaim  load  service CPU  borrowers  batch work/s     p50 ms   p99 ms");
         var lowOff = await MeasureAsync(node, "off", LowLoad);

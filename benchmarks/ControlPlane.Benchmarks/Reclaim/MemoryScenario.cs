@@ -60,11 +60,24 @@ internal static class MemoryScenario
     /// <returns>Null if the service was killed.</returns>
     private static TimeSpan? Grow(CappedNode node, int port)
     {
+        // A hypervisor can take back free pages within seconds, and then needs longer than the target to supply them.
+        var (cold, warm) = (AllocateOnHost(), AllocateOnHost());
+        Console.WriteLine($"{"outside any pod",-15} the allocation takes {cold:f2} s, and {warm:f2} s when repeated");
         var (used, clock) = (node.UsedMebibytes, Stopwatch.StartNew());
         TimeSpan? took = ReclaimCluster.Exchange(port, []) > 0 ? clock.Elapsed : null;
         Console.WriteLine($"{node.Name,-15} {used} of {NodeMebibytes} MiB in use; the service "
             + (took is null ? "was killed" : $"grew to {ServiceMebibytes} MiB in {took.Value.TotalSeconds:f2} s"));
         return took;
+    }
+
+    /// <returns>The duration in seconds.</returns>
+    private static double AllocateOnHost()
+    {
+        var clock = Stopwatch.StartNew();
+        using var perl = Process.Start(
+            "env", [$"GLIBC_TUNABLES={ReclaimCluster.HugePages}", "perl", "-e", Allocate(ServiceMebibytes)]);
+        perl.WaitForExit();
+        return clock.Elapsed.TotalSeconds;
     }
 
     private static async Task<bool> CheckEvictionsAsync(ReclaimCluster cluster, CappedNode node)

@@ -15,6 +15,9 @@ namespace ControlPlane.Benchmarks.Reclaim;
 /// </remarks>
 internal sealed class ReclaimCluster(Scratch scratch, string kubeConfig, ApiConnection api, string image)
 {
+    /// <summary>A service's <c>GLIBC_TUNABLES</c>. With 4 KiB pages, the faults alone take a second per GiB.</summary>
+    public const string HugePages = "glibc.malloc.hugetlb=1";
+
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     public ApiConnection Api => api;
@@ -24,6 +27,9 @@ internal sealed class ReclaimCluster(Scratch scratch, string kubeConfig, ApiConn
         var arguments = new Arguments(words);
         var port = arguments.Number("port", 21080);
         var seconds = arguments.Number("seconds", 30);
+
+        // Only one such pod fits next to the service, which leaves a seventh of the CPUs for the load generator.
+        var batchMilli = arguments.Number("batch-milli", 155 * Environment.ProcessorCount);
         var within = TimeSpan.FromSeconds(arguments.Number("within", 1));
         var resource = arguments.OneOf("cpu", "memory");
         arguments.RejectOthers();
@@ -40,7 +46,7 @@ internal sealed class ReclaimCluster(Scratch scratch, string kubeConfig, ApiConn
         await api.CreateAsync("/api/v1/namespaces",
             """{"metadata":{"name":"batch","labels":{"controlplane.dev/queue":"batch"}}}""", default);
         var cluster = new ReclaimCluster(scratch, group.KubeConfig(0), api, $"{address}/tools:1");
-        var isMet = resource == "cpu" ? await new CpuScenario(cluster, port, seconds).RunAsync()
+        var isMet = resource == "cpu" ? await new CpuScenario(cluster, port, seconds, batchMilli).RunAsync()
             : await MemoryScenario.RunAsync(cluster, port, within);
         return isMet ? 0 : 1;
     }
@@ -67,7 +73,7 @@ internal sealed class ReclaimCluster(Scratch scratch, string kubeConfig, ApiConn
     /// <param name="requests">A JSON object.</param>
     public async Task StartServiceAsync(CappedNode node, string requests, params string[] command)
     {
-        var spec = SpecOf(node, $$"""{"requests":{{requests}} }""", command);
+        var spec = SpecOf(node, $$"""{"requests":{{requests}} }""", command, HugePages);
         await api.CreateAsync(
             "/api/v1/namespaces/default/pods", $$"""{"metadata":{"name":"{{node.Name}}"},"spec":{{spec}} }""", default);
         await UntilAsync(node, "the service runs", pods => pods.Exists(pod => pod.Status.Phase == "Running"));
@@ -117,9 +123,10 @@ internal sealed class ReclaimCluster(Scratch scratch, string kubeConfig, ApiConn
     private string BatchSpecOf(CappedNode node, string limits, string perl) =>
         SpecOf(node, $$"""{"limits":{{limits}} }""", ["perl", "-e", perl]);
 
-    private string SpecOf(CappedNode node, string resources, string[] command) => $$"""
+    private string SpecOf(CappedNode node, string resources, string[] command, string tunables = "") => $$"""
         {"restartPolicy":"Never","hostNetwork":true,"automountServiceAccountToken":false,
         "nodeSelector":{"kubernetes.io/hostname":"{{node.Name}}"},"containers":[
-        {"name":"c","image":"{{image}}","resources":{{resources}},"command":{{JsonSerializer.Serialize(command)}} }]}
+        {"name":"c","image":"{{image}}","env":[{"name":"GLIBC_TUNABLES","value":"{{tunables}}"}],
+        "resources":{{resources}},"command":{{JsonSerializer.Serialize(command)}} }]}
         """;
 }
