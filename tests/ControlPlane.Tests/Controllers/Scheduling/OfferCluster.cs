@@ -26,6 +26,8 @@ internal sealed class OfferCluster : IAsyncDisposable
 
     public bool IsClockRunning { set => _clock.IsRunning = value; }
 
+    public TimeSpan Elapsed => _clock.GetElapsedTime(0);
+
     public void Start(params Func<ControllerContext, IController>[] others)
     {
         var log = new LineLogger(_ => { }, error => _failure ??= error);

@@ -166,9 +166,11 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
         Assert.Equal("revocable", Assert.Single(Borrowers).Metadata.Name);
         Assert.Equal(2, (await _cluster.OfferAsync("f")).Count);
 
+        // Offers are checked periodically, and one check can precede the switch.
         _cluster.SetReclaim(false);
-        _cluster.Advance(TimeSpan.FromSeconds(2));
+        _cluster.IsClockRunning = true;
         await _cluster.UntilAsync(() => _cluster.Api.All<Offer>().Count == 0, "the offer is rescinded");
+        Assert.True(_cluster.Elapsed < TimeSpan.FromSeconds(60), "the offer only expired");
     }
 
     private static OfferResponse TaskOf(string name, int cpu, string annotations)
