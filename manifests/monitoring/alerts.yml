@@ -79,6 +79,20 @@ groups:
     annotations:
       summary: "Two scheduled backups were missed. Run `controlplane doctor`."
 
+  - alert: ControlPlaneVolumeBackupFailing
+    expr: max by (claim) (controlplane_volume_backup_failing) == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "The last backup of {{ $labels.claim }} failed. Run `controlplane get volumebackups -A`."
+
+  - alert: ControlPlaneVolumeBackupStale
+    expr: max by (claim) (controlplane_volume_backup_stale) == 1
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.claim }} missed two scheduled backups. Run `controlplane get volumebackups -A`."
+
   - alert: ControlPlaneCertificateExpiring
     expr: controlplane_certificate_expiration_timestamp_seconds{certificate="ca"} - time() < 90 * 86400
       or controlplane_certificate_expiration_timestamp_seconds - time() < 14 * 86400

@@ -68,8 +68,9 @@ public sealed class AgentHost : IAsyncDisposable
             options.Client, _nodeNames, _parts.Volumes, _parts.Journal, options.Time, options.Random, options.Logger);
         _streams = new(CreateStreamSettings(options), [.. nodes.Select(node => node.Name)],
             new(_runner, _parts.Runtime, options.Time),
-            new(_runner, (_parts.Runtime as IHostRuntime)?.Access, options.Time), _parts.Meter,
-            _nodeStatus.SetGracePeriod);
+            new(_runner, (_parts.Runtime as IHostRuntime)?.Access, options.Time,
+                _parts.Volumes is null ? null : new(_parts.Volumes, options.Client, options.Time)),
+            _parts.Meter, _nodeStatus.SetGracePeriod);
     }
 
     /// <summary>The names of the nodes that this agent manages.</summary>

@@ -59,6 +59,7 @@ internal static class CommandTree
         root.Add(LogsCommand.Create(terminal));
         root.Add(WatchCommand.Create(terminal));
         root.Add(WorkflowCommand.Create(terminal));
+        root.Add(VolumeCommand.Create(terminal));
         root.Add(ImportCommand.Create(terminal));
         root.Add(DashboardCommand.Create(terminal));
         root.Add(TokenCommand.Create(terminal));

@@ -9,7 +9,7 @@ using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance;
 
-public sealed class BackupDrillTests(ITestOutputHelper output) : IAsyncDisposable
+public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
@@ -24,6 +24,7 @@ public sealed class BackupDrillTests(ITestOutputHelper output) : IAsyncDisposabl
 
     public async ValueTask DisposeAsync()
     {
+        foreach (var node in _nodes.Values.Where(node => !node.HasExited)) node.KillHard();
         foreach (var process in _processes)
         {
             if (TestContext.Current.TestState?.Result == TestResult.Failed) output.WriteLine(process.Output);
@@ -163,10 +164,10 @@ public sealed class BackupDrillTests(ITestOutputHelper output) : IAsyncDisposabl
         return _processes.Peek();
     }
 
-    private async Task<string> RunAsync(string script)
+    private async Task<string> RunAsync(string script, TimeSpan? timeout = null)
     {
         var result = await BinaryProcess.RunAsync(
-            "bash", _scratch.DirectoryPath, _environment, ["-eo", "pipefail", "-c", script], Timeout);
+            "bash", _scratch.DirectoryPath, _environment, ["-eo", "pipefail", "-c", script], timeout ?? Timeout);
         Assert.True(result.ExitCode == 0, $"{script}: {result}");
         return result.Output;
     }

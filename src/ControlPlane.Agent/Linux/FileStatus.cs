@@ -6,4 +6,10 @@ namespace ControlPlane.Agent.Linux;
 internal readonly record struct FileStatus(int Type, long AllocatedBytes, uint LinkCount, bool IsMountPoint)
 {
     public const int DirectoryType = 0x4000, RegularType = 0x8000, SymlinkType = 0xa000, SocketType = 0xc000;
+
+    public long Inode { get; init; }
+
+    public long SizeBytes { get; init; }
+
+    public (long Seconds, int Nanoseconds) Modified { get; init; }
 }

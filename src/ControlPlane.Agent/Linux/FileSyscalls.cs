@@ -72,13 +72,19 @@ internal static unsafe partial class FileSyscalls
     /// <summary>
     /// Returns the status of a directory entry without following symlinks, or null if it does not exist.
     /// </summary>
+    /// <param name="name">Empty for the descriptor itself.</param>
     public static FileStatus? StatusOf(int directory, string name)
     {
-        const int typeModeLinksAndBlocks = 0x407, sizeBytes = 256, blockBytes = 512, mountRoot = 0x2000;
+        const int basicFields = 0x7ff, emptyPath = 0x1000, sizeBytes = 256, blockBytes = 512, mountRoot = 0x2000;
         var status = stackalloc byte[sizeBytes];
-        if (Statx(directory, Name(name), AtNoFollow, typeModeLinksAndBlocks, status) != 0) return null;
+        if (Statx(directory, Name(name), AtNoFollow | emptyPath, basicFields, status) != 0) return null;
         return new(*(ushort*)(status + 28) & 0xf000, *(long*)(status + 48) * blockBytes, *(uint*)(status + 16),
-            (*(long*)(status + 8) & mountRoot) != 0);
+            (*(long*)(status + 8) & mountRoot) != 0)
+        {
+            Inode = *(long*)(status + 32),
+            SizeBytes = *(long*)(status + 40),
+            Modified = (*(long*)(status + 112), *(int*)(status + 120)),
+        };
     }
 
     /// <summary>

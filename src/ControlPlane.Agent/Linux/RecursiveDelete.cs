@@ -88,8 +88,10 @@ internal static unsafe partial class RecursiveDelete
             if (!name.SequenceEqual("."u8) && !name.SequenceEqual(".."u8)) names.Add(Encoding.Latin1.GetString(name));
         }
 
+        var error = Marshal.GetLastPInvokeError();
         _ = CloseStream(stream);
-        return names;
+        return error is 0 or Native.ErrNoSuchFile ? names
+            : throw new IOException($"list a directory: {FileSyscalls.ErrorMessage(-error)}");
     }
 
     private static IOException Failure(string name, int result) =>
@@ -98,7 +100,7 @@ internal static unsafe partial class RecursiveDelete
     [LibraryImport("libc", EntryPoint = "fdopendir", SetLastError = true)]
     private static partial nint OpenStream(int descriptor);
 
-    [LibraryImport("libc", EntryPoint = "readdir")]
+    [LibraryImport("libc", EntryPoint = "readdir", SetLastError = true)]
     private static partial nint ReadEntry(nint stream);
 
     [LibraryImport("libc", EntryPoint = "closedir")]

@@ -4,14 +4,16 @@ using System.Net.WebSockets;
 using System.Text.Json;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Transfers;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Streams;
 
-/// <summary>Serves the exec, attach and port-forward sessions that API servers request.</summary>
+/// <summary>Serves the exec, attach, port-forward and volume sessions that API servers request.</summary>
 /// <param name="access">Null if the agent's nodes are simulated.</param>
-internal sealed class SessionHandler(PodRunner runner, IContainerAccess? access, TimeProvider time)
+internal sealed class SessionHandler(
+    PodRunner runner, IContainerAccess? access, TimeProvider time, VolumeTransfers? volumes)
 {
     private const int RequestSizeMaxBytes = 1024 * 1024;
 
@@ -22,6 +24,14 @@ internal sealed class SessionHandler(PodRunner runner, IContainerAccess? access,
         var request = await ReadRequestAsync(socket, cancellationToken);
         try
         {
+            if (request.Volume is not null)
+            {
+                if (volumes is null) throw new RejectedException(400, "BadRequest", "a simulated node has no files");
+                await RespondAsync(socket, null, cancellationToken);
+                await volumes.ServeAsync(socket, request, cancellationToken);
+                return;
+            }
+
             if (request.Port is { } port)
             {
                 using var connection = await ConnectAsync(request, port, cancellationToken);

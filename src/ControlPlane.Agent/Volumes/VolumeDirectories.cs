@@ -1,5 +1,6 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Volumes;
 
@@ -18,7 +19,7 @@ internal sealed class VolumeDirectories(string data)
             // The names from StagingOf have a leading dot.
             .Where(name => name is not ("lost+found" or ['.', ..]));
 
-    /// <summary>Returns where an image's files for a volume are kept while they are copied, and afterward.</summary>
+    /// <summary>Returns where the first files of a volume are kept while they are copied, and afterward.</summary>
     public static (string Partial, string Complete) StagingOf(string volume)
     {
         var stem = Path.Combine(Path.GetDirectoryName(volume)!, $".{Path.GetFileName(volume)}");
@@ -33,18 +34,40 @@ internal sealed class VolumeDirectories(string data)
     public string Ensure(PersistentVolume volume, bool wasUsed)
     {
         var path = PathOf(volume);
-        if (Directory.Exists(path)) return path;
+        if (volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.ReplacedBy) == true)
+        {
+            throw new VolumeMountException(volume.Metadata.Name, "it is being moved or restored; wait for that to end");
+        }
+
+        if (!Directory.Exists(path)) Create(volume, path, wasUsed);
+        ApplyQuota(volume);
+        return path;
+    }
+
+    /// <summary>Sets, changes or lifts the size limit of an existing directory, if this node can enforce one.</summary>
+    public void ApplyQuota(PersistentVolume volume)
+    {
+        if (HasQuota(volume)) ProjectQuota.Assign(PathOf(volume));
+        var sizeBytes = HasQuota(volume) ? Quantity.Parse(volume.Spec.Capacity!["storage"]).Value : 0;
+        ProjectQuota.Limit(PathOf(volume), sizeBytes);
+    }
+
+    public static bool HasQuota(PersistentVolume volume) =>
+        volume.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.EnforceSize) == "true";
+
+    private static void Create(PersistentVolume volume, string path, bool wasUsed)
+    {
         if (wasUsed || volume.Status.Reason == PersistentVolume.DirectoryCreated)
         {
             throw new VolumeMountException(volume.Metadata.Name, $"its directory {path} is lost; copy it back to the "
                 + $"node, or delete persistentvolumeclaim \"{volume.Spec.ClaimRef?.Name}\" and the pod to start with "
-                + "an empty volume");
+                + "an empty volume. To use its last backup, run: controlplane volume restore "
+                + $"-n {volume.Spec.ClaimRef?.Namespace} {volume.Spec.ClaimRef?.Name} --replace");
         }
 
         Directory.CreateDirectory(path);
         // World-writable like an emptyDir, since containers may run as any user.
         File.SetUnixFileMode(path, (UnixFileMode)0x1ff);
-        return path;
     }
 
     public void Remove(PersistentVolume volume)
@@ -55,10 +78,11 @@ internal sealed class VolumeDirectories(string data)
 
         // A container with Bidirectional propagation may have left other file systems mounted here.
         MountTable.UnmountBelow(path);
-        if (Directory.Exists(path)) Directory.Delete(path, recursive: true);
+        ProjectQuota.Limit(path, 0);
+        RecursiveDelete.Delete(path);
     }
 
-    private string PathOf(PersistentVolume volume)
+    public string PathOf(PersistentVolume volume)
     {
         // The server has validated the name, so it cannot escape the directory.
         var name = volume.Spec.Csi!.VolumeHandle;

@@ -96,6 +96,7 @@ internal sealed class VolumeManager
                     if (!_directories.Exists(volume)) awaitsCreation = true;
                     else await SetReasonAsync(item, PersistentVolume.DirectoryCreated, cancellationToken);
                 }
+                else if (volume.LocalNode is not null) _directories?.ApplyQuota(volume);
             });
         }
 

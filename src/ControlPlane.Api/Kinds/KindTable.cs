@@ -42,6 +42,7 @@ using ControlPlane.Api.Kinds.ServiceCidrs;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Kinds.Workloads;
 using ControlPlane.Api.Resources;
@@ -112,6 +113,9 @@ public static class KindTable
         new("controlplane.dev/v1/imagetags", typeof(ImageTag), new ImageTagRules()),
         new("controlplane.dev/v1/offers", typeof(Offer), new OfferRules(), OfferResponse.Subresource),
         new("controlplane.dev/v1/queues", typeof(Queue), new QueueRules(), "status"),
+        new("controlplane.dev/v1/volumebackups", typeof(VolumeBackup), new VolumeCopyRules(), "status"),
+        new("controlplane.dev/v1/volumemoves", typeof(VolumeMove), new VolumeCopyRules(), "status"),
+        new("controlplane.dev/v1/volumerestores", typeof(VolumeRestore), new VolumeRestoreRules(), "status"),
         new("controlplane.dev/v1/workflowruns", typeof(WorkflowRun), new WorkflowRunRules(), "status"),
         new("controlplane.dev/v1/workflows", typeof(Workflow), new WorkflowRules(), "status"),
         new("coordination.k8s.io/v1/leases", typeof(Lease), new LeaseRules()),

@@ -56,6 +56,15 @@ public sealed record SessionRequest
     /// <summary>Whether the process has a TTY, in which case stderr is merged into stdout.</summary>
     public bool HasTerminal { get; init; }
 
+    /// <summary>The name of a local PersistentVolume to copy, in which case the session has no pod.</summary>
+    public string? Volume { get; init; }
+
+    /// <summary>What to do with <see cref="Volume"/>: probe, export, import or digest.</summary>
+    public string? VolumeOperation { get; init; }
+
+    /// <summary>A directory in the volume's root to export instead of the whole volume.</summary>
+    public string? VolumeSubPath { get; init; }
+
     /// <summary>The port to connect to, or null for exec and attach.</summary>
     public int? Port { get; init; }
 

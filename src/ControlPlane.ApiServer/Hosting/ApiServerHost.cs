@@ -48,6 +48,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     private readonly TaskSupervisor _tasks;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ExecEndpoint _exec;
+    private readonly AgentSessions _sessions;
     private readonly Authenticator _authenticator;
     private bool _isStopped;
 
@@ -67,6 +68,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         _pipeline = pipeline;
         _tasks = tasks;
         _exec = new(sessions, tasks.Stopping);
+        _sessions = sessions;
         _authenticator = identities.Authenticator;
         Addresses = addresses;
         Client = new InProcessClient(pipeline);
@@ -239,6 +241,14 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// Returns the user who wrote a revision, or null if the write is too old or went through another server.
     /// </summary>
     public string? WriterOf(long revision) => _pipeline.Writers.Find(revision);
+
+    /// <summary>Runs a session of the server itself with a node's agent. It is not authorized.</summary>
+    public async Task RunSessionAsync(
+        string node, SessionRequest request, Func<WebSocket, Task> use, CancellationToken cancellationToken)
+    {
+        await using var session = await _sessions.OpenAsync(node, request, cancellationToken);
+        await use(session.Socket);
+    }
 
     /// <summary>Reads an object from this server's possibly stale state, without a quorum.</summary>
     public JsonObject? FindLocally(ResourceKey key) =>

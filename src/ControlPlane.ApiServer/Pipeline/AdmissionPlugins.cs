@@ -32,6 +32,7 @@ internal static class AdmissionPlugins
         new AttachmentAdmission(),
         new ImageTagAdmission(),
         new RequiredHostsAdmission(pipeline.Context),
+        new LocalVolumeAdmission(pipeline.Authorizer),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
 
         // After the built-in checks, and before anything is allocated or charged.

@@ -20,6 +20,8 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
     private readonly SemaphoreSlim _sending = new(1, 1);
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    public WebSocket Socket => socket;
+
     /// <summary>Completes when the session is disposed.</summary>
     public Task WhenDisposed => _disposed.Task;
 

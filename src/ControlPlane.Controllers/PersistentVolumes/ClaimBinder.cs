@@ -123,7 +123,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
         if (volume.LocalNode is not null && VolumeFit.SizeOf(claim) > VolumeFit.SizeOf(volume))
         {
-            // A directory has no size limit, so expansion only updates the recorded capacity.
+            // The agent raises any project quota to the recorded capacity.
             plan.Patch(volume, VolumeDocument.ExpandPatch(claim));
             return;
         }
@@ -287,7 +287,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         var name = document.Text("metadata", "name");
         plan.Create(PersistentVolume.Resource, document, Plan.EventOnCreate(
             claim, "Normal", "ProvisioningSucceeded", $"Successfully provisioned volume {name} on node {node}:"
-                + " a directory with no size limit"));
+                + " a directory whose size only a project quota limits"));
         plan.Patch(claim, VolumeNamePatch(name));
     }
 

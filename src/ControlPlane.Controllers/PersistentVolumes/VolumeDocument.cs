@@ -6,7 +6,7 @@ using ControlPlane.Api.Kinds.StorageClasses;
 namespace ControlPlane.Controllers.PersistentVolumes;
 
 /// <summary>Builds PersistentVolume documents and patches for claims.</summary>
-internal static class VolumeDocument
+public static class VolumeDocument
 {
     /// <summary>Builds a volume backed by a directory on a node, pre-bound to the claim.</summary>
     public static JsonObject OfDirectory(PersistentVolumeClaim claim, StorageClass storageClass, string node)

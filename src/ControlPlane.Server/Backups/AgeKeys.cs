@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using ControlPlane.Server.Messages;
 using Org.BouncyCastle.Math.EC.Rfc7748;
 
 namespace ControlPlane.Server.Backups;
@@ -38,6 +39,15 @@ internal static class AgeKeys
 
     /// <summary>Returns null unless the string is <c>AGE-SECRET-KEY-1…</c> with a valid checksum.</summary>
     public static byte[]? ParsePrivate(string text) => Parse(PrivatePrefix, text);
+
+    /// <summary>Returns the private keys in the file that a flag names.</summary>
+    public static List<byte[]> ReadFile(string flag, string path)
+    {
+        if (!File.Exists(path)) throw new UsageException($"{flag}: no such file; specify the private key's file");
+        var keys = File.ReadLines(path).Select(line => AgeKeys.ParsePrivate(line.Trim())).OfType<byte[]>().ToList();
+        return keys.Count > 0 ? keys : throw new UsageException(
+            $"{flag}: {path} has no valid AGE-SECRET-KEY-1… line; specify the file from `backup keygen`");
+    }
 
     private static byte[]? Parse(string prefix, string text)
     {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Backups;

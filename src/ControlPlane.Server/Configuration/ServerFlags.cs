@@ -106,6 +106,17 @@ internal static class ServerFlags
     public static readonly Setting<int> BackupRetention = Table.Number(
         "backup-retention", "N", "Number of backups to keep.", min: 1, byDefault: "14");
 
+    public static readonly Setting<string> VolumeBackupTo = Table.Text(
+        "volume-backup-to", "DIR|s3://BUCKET/PREFIX", "Where the leader writes backups of volumes (default: none).");
+
+    public static readonly Setting<string> VolumeBackupKeyFile = Table.Text(
+        "volume-backup-key-file", "FILE",
+        "Private keys of volume backups, from `controlplane backup keygen`. The first encrypts, and all decrypt.");
+
+    public static readonly Setting<int> VolumeBackupRetention = Table.Number(
+        "volume-backup-retention", "N", "Number of backups to keep of each claim, unless its namespace sets another.",
+        min: 1, byDefault: "7");
+
     public static readonly Setting<long> Quota = Table.Bytes(
         "quota",
         "Maximum total size of all keys and values, such as 4Gi. The leader's value applies to all servers "

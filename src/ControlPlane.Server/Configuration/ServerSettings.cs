@@ -24,6 +24,8 @@ internal sealed class ServerSettings : Settings
         Etcd = EtcdSettings.Read(given);
         Oidc = ServerFlags.Oidc.Read(given);
         Backups = ReadBackups();
+        VolumeBackups = VolumeBackupSettings.Of(Find(ServerFlags.VolumeBackupTo), Find(ServerFlags.VolumeBackupKeyFile),
+            Get(ServerFlags.VolumeBackupRetention), Backups);
         Ranges = ReadRanges();
         NodeLoss = new()
         {
@@ -55,6 +57,9 @@ internal sealed class ServerSettings : Settings
 
     /// <summary>Null disables scheduled backups.</summary>
     public BackupSettings? Backups { get; }
+
+    /// <summary>Null if volumes cannot be backed up.</summary>
+    public VolumeBackupSettings? VolumeBackups { get; }
 
     /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
     public RangeSettings Ranges { get; }

@@ -19,6 +19,7 @@ using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Server.Volumes;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;
@@ -50,6 +51,8 @@ internal sealed class ServerHost : IAsyncDisposable
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
+        var volumeMetrics = new VolumeBackupMetrics(api.Metrics);
+        others.Add(context => new VolumeCopyController(context, api, settings.VolumeBackups, volumeMetrics));
         if (settings.Backups is { } backups && opened.Member is { } member)
         {
             var sources = new BackupSources(

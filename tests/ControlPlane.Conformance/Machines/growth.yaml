@@ -71,6 +71,8 @@ seeds:
     - name: first
       job: &step {completionMode: Indexed, completions: 2, template: {spec: {containers: [{name: main, image: tools}]}}}
 - {apiVersion: controlplane.dev/v1, kind: WorkflowRun, metadata: {name: plain}, spec: *steps}
+- {apiVersion: controlplane.dev/v1, kind: VolumeBackup, metadata: {name: plain}, spec: {claim: absent}}
+- {apiVersion: controlplane.dev/v1, kind: VolumeRestore, metadata: {name: plain}, spec: {claim: absent, backup: absent}}
 - {apiVersion: controlplane.dev/v1, kind: Framework, metadata: {name: plain}, spec: {tasks: 1, resources: {cpu: 1m}}}
 - {apiVersion: scheduling.k8s.io/v1beta1, kind: PodGroup, metadata: {name: plain}, spec: {schedulingPolicy: {gang: {minCount: 2}}}}
 - apiVersion: scheduling.k8s.io/v1beta1

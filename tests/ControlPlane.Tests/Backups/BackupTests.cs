@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Messages;
 using ControlPlane.Tests.Agent.Images;

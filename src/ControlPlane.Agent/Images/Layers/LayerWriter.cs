@@ -39,6 +39,9 @@ internal sealed class LayerWriter : IDisposable
     /// </summary>
     public IReadOnlyCollection<string> ImplicitDirectories => _implicitDirectories;
 
+    /// <summary>Whether the archive is that of a volume, which has neither whiteouts nor devices.</summary>
+    public bool IsVolume { get; init; }
+
     /// <exception cref="InvalidDataException">The archive is corrupt.</exception>
     /// <exception cref="IOException">A system call failed.</exception>
     public void Write(LayerReader archive)
@@ -48,6 +51,14 @@ internal sealed class LayerWriter : IDisposable
         {
             var path = Clean(entry.Name);
             var (directory, name) = Split(path);
+            if (IsVolume && entry.Kind == LayerEntryKind.Directory)
+            {
+                // Its attributes come last, or its entries would inherit a default ACL that they did not have.
+                if (name.Length > 0) Extract(archive, entry with { Attributes = [] }, path, directory, name);
+                directories.Push(entry);
+                continue;
+            }
+
             if (name.Length == 0)
             {
                 // The root itself: "./".
@@ -55,7 +66,8 @@ internal sealed class LayerWriter : IDisposable
                 continue;
             }
 
-            if (name.StartsWith(WhiteoutPrefix, StringComparison.Ordinal))
+            if (IsVolume && entry.Kind is LayerEntryKind.CharacterDevice or LayerEntryKind.BlockDevice) continue;
+            if (!IsVolume && name.StartsWith(WhiteoutPrefix, StringComparison.Ordinal))
             {
                 WriteWhiteout(directory, name);
                 continue;
@@ -70,6 +82,7 @@ internal sealed class LayerWriter : IDisposable
         {
             using var directory = OpenDirectory(Clean(entry.Name));
             if (directory is null) continue;
+            if (IsVolume) ApplyMetadata(directory, ".", entry.Name, entry);
             _ = FileSyscalls.ChangeTime((int)directory.DangerousGetHandle(), ".", entry.Seconds, entry.Nanoseconds);
         }
     }

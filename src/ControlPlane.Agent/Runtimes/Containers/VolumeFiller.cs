@@ -53,7 +53,7 @@ internal static class VolumeFiller
         {
             if (!Directory.Exists(complete))
             {
-                if (Directory.EnumerateFileSystemEntries(volume).Any() || !Copy(root, path, partial)) return;
+                if (Directory.EnumerateFileSystemEntries(volume).Any() || !Copy(root, path, partial, volume)) return;
                 if (Directory.EnumerateFileSystemEntries(partial).Any()) FileSyscalls.SyncFileSystemOf(partial);
                 Directory.Move(partial, complete);
             }
@@ -73,7 +73,7 @@ internal static class VolumeFiller
     }
 
     // Returns false if the image has no directory at the path.
-    private static bool Copy(LayeredRoot root, string path, string destination)
+    private static bool Copy(LayeredRoot root, string path, string destination, string volume)
     {
         RecursiveDelete.Delete(destination);
         try
@@ -85,6 +85,7 @@ internal static class VolumeFiller
                 else if (type != FileStatus.SymlinkType) File.Copy(source, target);
                 else File.CreateSymbolicLink(target, new FileInfo(source).LinkTarget!);
                 CopyOwnerAndMode(source, target);
+                if (relativePath == "") ProjectQuota.Share(volume, destination);
             }
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)

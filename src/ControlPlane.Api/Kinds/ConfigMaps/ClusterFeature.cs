@@ -43,6 +43,9 @@ public sealed record ClusterFeature(string Name, string Description)
     public static ClusterFeature DevicePlugins { get; } =
         new("device-plugins", "Let device plug-ins register with agents, and give their devices to containers");
 
+    public static ClusterFeature VolumeQuotas { get; } =
+        new("volume-quotas", "Enforce the size of new local volumes on nodes that have project quotas");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } =
         new("version-level-4", "Allow the kinds and formats of 0.3; servers can then never roll back to 0.2");
@@ -50,7 +53,7 @@ public sealed record ClusterFeature(string Name, string Description)
     public static IReadOnlyList<ClusterFeature> All { get; } =
     [
         Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts,
-        VolumeScheduling, Reclaim, EarlyReplacement, DevicePlugins, VersionLevel4,
+        VolumeScheduling, Reclaim, EarlyReplacement, DevicePlugins, VolumeQuotas, VersionLevel4,
     ];
 
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>

@@ -81,6 +81,12 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         {
             after.Restore("resources", before);
             after.Restore("volumeAttributesClassName", before);
+
+            // LocalVolumeAdmission rejects this change unless it ends a move or restore (ADR 144).
+            if (after.Text("volumeName").StartsWith("copy-", StringComparison.Ordinal))
+            {
+                after.Restore("volumeName", before);
+            }
         }
 
         if (!JsonNode.DeepEquals(after, before))

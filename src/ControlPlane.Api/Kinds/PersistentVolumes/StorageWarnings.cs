@@ -26,7 +26,7 @@ internal static class StorageWarnings
         .. WithoutDriver(Claim, IsLocalClaim),
         NoEffect(Claim, "dataSourceRef", NoCopy, IsLocalClaim),
         NoEffect(Claim, "dataSource", NoCopy, claim => IsLocalClaim(claim) && !claim.Has("dataSourceRef")),
-        NoEffect("core.v1.VolumeResourceRequirements", "limits", "the size of a volume is not enforced"),
+        NoEffect("core.v1.VolumeResourceRequirements", "limits", "the size of a volume is its request"),
 
         .. WithoutDriver(Volume, volume => !HasDriver(volume)),
         new(Volume, WarnAboutSource),

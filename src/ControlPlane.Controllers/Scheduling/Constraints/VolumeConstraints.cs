@@ -99,6 +99,11 @@ internal sealed class VolumeConstraints(
         if (claim is null) return $"persistentvolumeclaim \"{name}\" not found";
         if (claim.Metadata.IsBeingDeleted) return $"persistentvolumeclaim \"{name}\" is being deleted";
         if (claim.Status.Phase == "Lost") return $"persistentvolumeclaim \"{name}\" has lost its volume";
+        if (Storage.VolumeOf(claim)?.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.ReplacedBy) == true)
+        {
+            return $"persistentvolumeclaim \"{name}\" is being moved or restored";
+        }
+
         if (claim.SelectedNode is not null || Storage.VolumeOf(claim) is not null) return null;
         return WhyUnbound(claim) is { } reason
             ? $"pod has unbound immediate PersistentVolumeClaims (persistentvolumeclaim \"{name}\": {reason})"

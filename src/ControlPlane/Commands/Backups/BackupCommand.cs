@@ -35,7 +35,8 @@ internal static class BackupCommand
 
             var recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(key));
             AtomicFile.WriteSecret(path, $"# public key: {recipient}\n{AgeKeys.FormatPrivate(key)}\n");
-            terminal.Error.WriteLine($"Keep {path} away from the servers. No backup can be restored without it.");
+            terminal.Error.WriteLine($"No backup can be restored without {path}. "
+                + "Keep it away from the servers, unless it is for volume backups.");
             terminal.Out.WriteLine(recipient);
             return ExitCode.Success;
         });
@@ -84,7 +85,7 @@ internal static class BackupCommand
         var options = RestoreOptions.AddTo(restore);
         restore.SetAction(async (parsed, stop) =>
         {
-            var (target, keys) = (options.Read(parsed), ReadIdentities(parsed.GetValue(identity)!));
+            var (target, keys) = (options.Read(parsed), AgeKeys.ReadFile("--identity", parsed.GetValue(identity)!));
             string[] parts = [BackupArchive.Registry, BackupArchive.Pki];
             if (parts.Select(part => Path.Combine(target.Data, part)).FirstOrDefault(Path.Exists) is { } existing)
             {
@@ -134,14 +135,6 @@ internal static class BackupCommand
         }
 
         return ExitCode.Success;
-    }
-
-    private static List<byte[]> ReadIdentities(string path)
-    {
-        if (!File.Exists(path)) throw new UsageException("--identity: no such file; specify the private key's file");
-        var keys = File.ReadLines(path).Select(line => AgeKeys.ParsePrivate(line.Trim())).OfType<byte[]>().ToList();
-        return keys.Count > 0 ? keys : throw new UsageException(
-            $"--identity: {path} has no valid AGE-SECRET-KEY-1… line; specify the file from `backup keygen`");
     }
 
     private static async Task ExtractAsync(

@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 
-namespace ControlPlane.Server.Backups;
+namespace ControlPlane.Platform;
 
 /// <summary>Connects code that writes a stream to code that reads one, in bounded memory.</summary>
 internal static class StreamPipe

@@ -1,0 +1,53 @@
+using System.Runtime.InteropServices;
+using System.Text;
+
+namespace ControlPlane.Agent.Linux;
+
+/// <summary>Reads what an archive needs from a descriptor. Strings are Latin-1, one character per byte.</summary>
+internal static partial class OpenFiles
+{
+    /// <param name="link">Opened with <c>O_PATH | O_NOFOLLOW</c>.</param>
+    public static string TargetOf(int link)
+    {
+        var target = new byte[4096];
+        var length = (int)ReadLink(link, [0], target, target.Length);
+        return length >= 0 ? Encoding.Latin1.GetString(target, 0, length) : throw Failure("read a symlink");
+    }
+
+    /// <param name="buffer">Scratch space of at least 64 KiB, the kernel's limit on a value and on the list.</param>
+    public static IEnumerable<KeyValuePair<string, byte[]>> AttributesOf(int file, byte[] buffer)
+    {
+        var names = Encoding.Latin1.GetString(buffer, 0, (int)Math.Max(0, ListAttributes(file, buffer, buffer.Length)));
+        foreach (var name in names.Split('\0', StringSplitOptions.RemoveEmptyEntries))
+        {
+            var length = (int)GetAttribute(file, Encoding.Latin1.GetBytes($"{name}\0"), buffer, buffer.Length);
+            if (length >= 0) yield return new(name, buffer[..length]);
+        }
+    }
+
+    /// <summary>Returns the first range at or after an offset that is not a hole, or null.</summary>
+    public static (long Start, long End)? NextData(int file, long offset)
+    {
+        const int seekData = 3, seekHole = 4, errPastEnd = 6;
+        if (Seek(file, offset, seekData) is >= 0 and var start && Seek(file, start, seekHole) is >= 0 and var end)
+        {
+            return (start, end);
+        }
+
+        return Marshal.GetLastPInvokeError() == errPastEnd ? null : throw Failure("find a file's holes");
+    }
+
+    private static IOException Failure(string what) => new($"{what}: {Marshal.GetLastPInvokeErrorMessage()}");
+
+    [LibraryImport("libc", EntryPoint = "readlinkat", SetLastError = true)]
+    private static partial nint ReadLink(int directory, byte[] name, [Out] byte[] target, nint size);
+
+    [LibraryImport("libc", EntryPoint = "flistxattr")]
+    private static partial nint ListAttributes(int file, [Out] byte[] names, nint size);
+
+    [LibraryImport("libc", EntryPoint = "fgetxattr")]
+    private static partial nint GetAttribute(int file, byte[] name, [Out] byte[] value, nint size);
+
+    [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
+    private static partial long Seek(int file, long offset, int origin);
+}

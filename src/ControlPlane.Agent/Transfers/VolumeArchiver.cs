@@ -1,0 +1,183 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Images.Layers;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Agent.Transfers;
+
+/// <summary>
+/// Writes a directory as a tar archive while containers may be changing it. Each entry is opened once, relative to its
+/// parent and without following a symlink, and everything about it is read from that descriptor.
+/// </summary>
+internal sealed class VolumeArchiver
+{
+    // Each level holds two descriptors. The path must stay below PATH_MAX, and a sparse map within a pax header.
+    private const int DepthMax = 256, PathBytesMax = 4_000, SegmentsMax = 16_000, AttributeBytesMax = 256 << 10;
+    private const int BlockBytes = 4096;
+
+    private readonly byte[] _buffer = new byte[32 * BlockBytes];
+    private readonly Dictionary<FileStatus, string> _hardLinks = [];
+    private readonly Stream _archive;
+    private readonly PaxWriter _headers;
+    private readonly IncrementalHash _digest;
+    private readonly Action<int> _onRead;
+
+    private VolumeArchiver(Stream archive, IncrementalHash digest, Action<int> onRead) =>
+        (_archive, _headers, _digest, _onRead) = (archive, new(archive), digest, onRead);
+
+    /// <summary>Skips sockets, devices and other mounts.</summary>
+    /// <param name="onRead">Called with each increment of the progress, and may throw to cancel.</param>
+    /// <returns>A digest of the names, types, links and contents, which is the same on any file system.</returns>
+    public static string Write(string directory, Stream archive, Action<int> onRead)
+    {
+        using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var archiver = new VolumeArchiver(archive, digest, onRead);
+        archiver.Add(FileSyscalls.Open(directory, FileSyscalls.PathOnly), ".", depth: 0);
+        archiver._headers.Finish();
+        return Convert.ToHexStringLower(digest.GetHashAndReset());
+    }
+
+    private void Add(int descriptor, string path, int depth)
+    {
+        using var owned = Own(descriptor, path);
+        _onRead(0);
+        if (depth > DepthMax || path.Length > PathBytesMax)
+        {
+            throw new IOException($"{path[..100]}… exceeds {DepthMax} levels or {PathBytesMax} bytes; shorten it");
+        }
+
+        if (FileSyscalls.StatusOf(descriptor, "") is not { } status
+            || FileSyscalls.OwnerOf(descriptor) is not var (user, group, mode))
+        {
+            throw new IOException($"cannot read the status of {path}; check the node's disk");
+        }
+
+        if (status.IsMountPoint && depth > 0) return;
+        var entry = new LayerEntry(LayerEntryKind.File, path)
+        {
+            Mode = mode & 0xfff,
+            User = user,
+            Group = group,
+            Seconds = status.Modified.Seconds,
+            Nanoseconds = status.Modified.Nanoseconds,
+        };
+
+        // Includes the size and time, because the inode of a deleted file can be reused during the walk.
+        var identity = status with { AllocatedBytes = 0 };
+        switch (status.Type)
+        {
+            case FileStatus.SymlinkType:
+                Begin(entry with { Kind = LayerEntryKind.SymbolicLink, Target = OpenFiles.TargetOf(descriptor) });
+                break;
+            case FileSyscalls.NamedPipe:
+                Begin(entry with { Kind = LayerEntryKind.NamedPipe });
+                break;
+            case FileStatus.RegularType when status.LinkCount > 1 && !_hardLinks.TryAdd(identity, path):
+                Begin(entry with { Kind = LayerEntryKind.HardLink, Target = _hardLinks[identity] });
+                break;
+            case FileStatus.RegularType:
+                AddFile(descriptor, entry with { SizeBytes = status.SizeBytes });
+                break;
+            case FileStatus.DirectoryType:
+                AddDirectory(descriptor, entry with { Kind = LayerEntryKind.Directory }, depth);
+                break;
+        }
+    }
+
+    private void AddDirectory(int descriptor, LayerEntry entry, int depth)
+    {
+        using var directory = Reopen(descriptor, ref entry);
+        Begin(entry);
+        foreach (var name in RecursiveDelete.NamesIn(descriptor).Distinct().Order(StringComparer.Ordinal))
+        {
+            var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
+            if (inner != -Native.ErrNoSuchFile) Add(inner, $"{entry.Name}/{name}", depth + 1);
+        }
+    }
+
+    private void AddFile(int descriptor, LayerEntry entry)
+    {
+        using var file = Reopen(descriptor, ref entry);
+        var segments = SegmentsOf((int)file.DangerousGetHandle(), entry.SizeBytes);
+        var isSparse = segments.Sum(segment => segment.Length) < entry.SizeBytes;
+        Begin(isSparse ? entry with { Segments = [.. segments, new(entry.SizeBytes, 0)] } : entry);
+        foreach (var (start, length) in segments)
+        {
+            for (var offset = start; offset < start + length; offset += _buffer.Length)
+            {
+                var chunk = _buffer.AsSpan(0, (int)Math.Min(_buffer.Length, start + length - offset));
+                var filled = 0;
+                while (RandomAccess.Read(file, chunk[filled..], offset + filled) is > 0 and var count)
+                {
+                    filled += count;
+                }
+
+                // The header has promised the size, so pad a file that has shrunk since, as tar does.
+                chunk[filled..].Clear();
+                Hash(chunk, offset);
+                _archive.Write(chunk);
+                _onRead(chunk.Length);
+            }
+        }
+    }
+
+    // Aligned to blocks. The last segment of a very fragmented file includes its remaining holes.
+    private static List<SparseSegment> SegmentsOf(int file, long sizeBytes)
+    {
+        var segments = new List<SparseSegment>();
+        for (var offset = 0L; offset < sizeBytes && OpenFiles.NextData(file, offset) is var (start, end);)
+        {
+            if (start >= sizeBytes) break;
+            start &= -BlockBytes;
+            offset = segments.Count == SegmentsMax ? sizeBytes
+                : Math.Min(sizeBytes, (end + BlockBytes - 1) & -BlockBytes);
+            segments.Add(new(start, offset - start));
+        }
+
+        return segments;
+    }
+
+    // Leaves out blocks of zeros, so that the digest does not depend on where a file system has holes.
+    private void Hash(ReadOnlySpan<byte> chunk, long offset)
+    {
+        Span<byte> position = stackalloc byte[sizeof(long)];
+        for (var at = 0; at < chunk.Length; at += BlockBytes)
+        {
+            var block = chunk[at..Math.Min(chunk.Length, at + BlockBytes)];
+            if (!block.ContainsAnyExcept((byte)0)) continue;
+            BinaryPrimitives.WriteInt64LittleEndian(position, offset + at);
+            _digest.AppendData(position);
+            _digest.AppendData(block);
+        }
+    }
+
+    private void Begin(LayerEntry entry)
+    {
+        _headers.Begin(entry);
+        _digest.AppendData(
+            Encoding.Latin1.GetBytes($"{entry.Name}\0{(int)entry.Kind}\0{entry.Target}\0{entry.SizeBytes}\0"));
+    }
+
+    // Opens the same inode for reading, and adds its attributes. Security labels belong to the node.
+    private SafeFileHandle Reopen(int descriptor, ref LayerEntry entry)
+    {
+        var file = Own(FileSyscalls.Open($"/proc/self/fd/{descriptor}", Native.OpenReadOnly), entry.Name);
+        var (attributes, sizeBytes) = (new List<KeyValuePair<string, byte[]>>(), 0);
+        foreach (var attribute in OpenFiles.AttributesOf((int)file.DangerousGetHandle(), _buffer))
+        {
+            if (attribute.Key.Split('.') is ["user" or "system", ..] or [_, "capability"]) attributes.Add(attribute);
+            if ((sizeBytes += attribute.Key.Length + attribute.Value.Length) <= AttributeBytesMax) continue;
+            file.Dispose();
+            throw new IOException($"the attributes of {entry.Name} exceed {AttributeBytesMax} bytes; remove some");
+        }
+
+        entry = entry with { Attributes = attributes };
+        return file;
+    }
+
+    private static SafeFileHandle Own(int descriptor, string path) => descriptor >= 0
+        ? new(descriptor, ownsHandle: true)
+        : throw new IOException($"open {path}: {FileSyscalls.ErrorMessage(descriptor)}");
+}

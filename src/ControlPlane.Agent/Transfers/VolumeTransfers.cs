@@ -1,0 +1,152 @@
+using System.Collections.Concurrent;
+using System.IO.Compression;
+using System.Net.WebSockets;
+using ControlPlane.Agent.Images.Layers;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Wire;
+using ControlPlane.Images.Layers;
+using ControlPlane.Platform;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Agent.Transfers;
+
+/// <summary>Serves the sessions in which the leader copies a local volume from or to this node (ADR 144).</summary>
+internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceClient client, TimeProvider time)
+{
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
+
+    // The sockets of the running imports, by directory.
+    private readonly ConcurrentDictionary<string, WebSocket> _imports = new();
+
+    public async Task ServeAsync(WebSocket socket, SessionRequest request, CancellationToken stop)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var session = new Session(socket, ending.Token);
+        var work = RunAsync(session, request);
+        try
+        {
+            while (await Task.WhenAny(work, Task.Delay(ReportInterval, time, stop)) != work)
+            {
+                await session.Channel.SendAsync(session.Progress, stop);
+            }
+
+            await session.Channel.SendAsync(await work, stop);
+            await session.Channel.DrainAsync(stop);
+        }
+        finally
+        {
+            await ending.CancelAsync();
+            await work;
+        }
+    }
+
+    private async Task<TransferReport> RunAsync(Session session, SessionRequest request)
+    {
+        try
+        {
+            var volume = (await client.GetAsync(new(PersistentVolume.Resource, null, request.Volume!), session.Stop))
+                .As<PersistentVolume>();
+            var path = directories.PathOf(volume);
+            var digest = request.VolumeOperation switch
+            {
+                TransferSocket.Probe => "",
+                TransferSocket.Import => await ImportAsync(session, path, VolumeDirectories.HasQuota(volume)),
+                _ when !Directory.Exists(path) => throw new IOException(
+                    $"the directory {path} does not exist; start a pod that mounts the claim, or restore a backup"),
+                TransferSocket.Export => await ExportAsync(session, path, request.VolumeSubPath ?? "."),
+                TransferSocket.Digest => await DigestAsync(session, path),
+                _ => throw new IOException($"unknown operation {request.VolumeOperation}; upgrade the agent"),
+            };
+            return session.Progress with { Digest = digest };
+        }
+        catch (Exception failure)
+        {
+            // Whatever the error, the leader must get it.
+            return session.Progress with { Error = failure.Message };
+        }
+    }
+
+    private static async Task<string> ExportAsync(Session session, string volume, string subPath)
+    {
+        var descriptor = subPath == ".." || subPath.AsSpan().ContainsAny('/', '\0') ? -1
+            : FileSyscalls.Open($"{volume}/{subPath}", FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
+        using var directory = descriptor >= 0 ? new SafeFileHandle(descriptor, ownsHandle: true)
+            : throw new IOException($"\"{subPath}\" is not a directory in the volume's root; create it in the hook");
+        var (path, digest) = ($"/proc/self/fd/{descriptor}", "");
+        await StreamPipe.RunAsync(async output => digest = await OnThreadAsync(() =>
+        {
+            session.TotalBytes = DiskUsage.Of(path);
+            using var gzip = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
+            return VolumeArchiver.Write(path, gzip, session.Advance);
+        }), input => session.Channel.SendArchiveAsync(input, session.Stop));
+        return digest;
+    }
+
+    // The directory appears only once it is complete and durable, and an existing one is never overwritten.
+    private async Task<string> ImportAsync(Session session, string path, bool hasQuota)
+    {
+        // The session of a lost leader may not have noticed yet.
+        _imports.GetValueOrDefault(path)?.Abort();
+        await Poll.UntilAsync(() => _imports.TryAdd(path, session.Socket), ReportInterval, time, session.Stop);
+        var partial = VolumeDirectories.StagingOf(path).Partial;
+        try
+        {
+            await StreamPipe.RunAsync(
+                output => session.Channel.ReceiveArchiveAsync(output, session.Stop),
+                input => OnThreadAsync(() => Unpack(input)));
+            return await DigestAsync(session, path);
+        }
+        finally
+        {
+            _imports.TryRemove(path, out _);
+        }
+
+        string Unpack(Stream input)
+        {
+            RecursiveDelete.Delete(partial);
+            try
+            {
+                using var writer = new LayerWriter(partial) { IsVolume = true };
+                if (hasQuota) ProjectQuota.Assign(partial);
+                using var gzip = new GZipStream(input, CompressionMode.Decompress, leaveOpen: true);
+                writer.Write(new LayerReader(gzip));
+                input.CopyTo(Stream.Null);
+                FileSyscalls.SyncFileSystemOf(partial);
+                session.Stop.ThrowIfCancellationRequested();
+                if (!Directory.Exists(path)) AtomicFile.PublishDirectory(partial, path);
+                return path;
+            }
+            finally
+            {
+                RecursiveDelete.Delete(partial);
+            }
+        }
+    }
+
+    private static Task<string> DigestAsync(Session session, string path) =>
+        OnThreadAsync(() => VolumeArchiver.Write(path, Stream.Null, session.Advance));
+
+    // A copy blocks for minutes, which would starve the thread pool.
+    private static Task<string> OnThreadAsync(Func<string> work) =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private sealed record Session(WebSocket Socket, CancellationToken Stop)
+    {
+        private long _doneBytes;
+
+        public TransferSocket Channel { get; } = new(Socket);
+
+        public long TotalBytes { get; set; }
+
+        public TransferReport Progress => new(_doneBytes, TotalBytes);
+
+        public void Advance(int count)
+        {
+            Stop.ThrowIfCancellationRequested();
+            _doneBytes += count;
+        }
+    }
+}

@@ -1,0 +1,17 @@
+namespace ControlPlane.Api.Kinds.PersistentVolumes;
+
+/// <summary>The annotations that protect the data of the built-in provisioner.</summary>
+public static class LocalVolumeAnnotations
+{
+    /// <summary>On a claim: when to back it up, as a cron expression in UTC.</summary>
+    public const string BackupSchedule = "controlplane.dev/backup-schedule";
+
+    /// <summary>On a namespace: how many backups to keep of each claim.</summary>
+    public const string BackupRetention = "controlplane.dev/volume-backup-retention";
+
+    /// <summary>On a volume: "true" if its agent should set a project quota.</summary>
+    public const string EnforceSize = "controlplane.dev/enforce-size";
+
+    /// <summary>On a volume: the copy that its claim may switch to. No pod can start to use it (ADR 144).</summary>
+    public const string ReplacedBy = "controlplane.dev/replaced-by";
+}

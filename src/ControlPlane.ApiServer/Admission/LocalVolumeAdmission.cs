@@ -1,0 +1,84 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Schedules;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Storage;
+
+namespace ControlPlane.ApiServer.Admission;
+
+/// <summary>Authorizes restores, guards a claim's switch to a copy, and marks new volumes for quotas.</summary>
+internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPlugin
+{
+    public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
+    {
+        ("controlplane.dev", "volumerestores") or ("", "persistentvolumes") => target.CreatesObject,
+        ("", "persistentvolumeclaims") =>
+            target.CreatesObject || target is { Operation: AdmissionOperation.Update, Subresource: null },
+        _ => false,
+    };
+
+    public override void Mutate(AdmissionRequest request)
+    {
+        if (request.Object.Text("spec", "csi", "driver") == StorageClass.Local
+            && request.View.IsEnabled(ClusterFeature.VolumeQuotas))
+        {
+            request.Object!.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.EnforceSize] ??= "true";
+        }
+    }
+
+    public override void Validate(AdmissionRequest request)
+    {
+        if (request.Resource.Plural == "volumerestores") AuthorizeRestore(request, request.Object.Object("spec"));
+        if (request.Resource.Plural != "persistentvolumeclaims") return;
+        if (ScheduleOf(request.Object) is [_, ..] schedule && schedule != ScheduleOf(request.OldObject)
+            && !CronSchedule.TryParse(schedule, out _, out var error))
+        {
+            throw ApiErrors.BadRequest($"{LocalVolumeAnnotations.BackupSchedule}: \"{Excerpt.Of(schedule, 100)}\": "
+                + $"{error}; use a cron expression such as \"0 3 * * *\" or \"@every 1h\"");
+        }
+    }
+
+    // Both volumes are preconditions, so a deposed leader cannot commit a move that its successor has undone.
+    public override void Commit(AdmissionRequest request)
+    {
+        var (before, after) = (request.OldObject.Text("spec", "volumeName"), request.Object.Text("spec", "volumeName"));
+        if (before == "" || before == after) return;
+        if (request.View.Find(PersistentVolume.Resource, null, before) is not { } source
+            || request.View.Find(PersistentVolume.Resource, null, after) is not { } copy
+            || AnnotationOf(StoredObjects.ToDocument(source), LocalVolumeAnnotations.ReplacedBy) != after
+            || StoredObjects.ToDocument(copy).Text("status", "phase") == "Released"
+            || StoredObjects.ToDocument(copy).Text("spec", "claimRef", "uid")
+                != request.OldObject.Text("metadata", "uid"))
+        {
+            throw ApiErrors.Forbidden(request.Resource, request.Name,
+                "spec.volumeName is immutable; use `controlplane volume move` or `controlplane volume restore`");
+        }
+
+        request.Include(Replacement.Unchanged(source));
+        request.Include(Replacement.Touching(copy));
+    }
+
+    private static string ScheduleOf(JsonObject? claim) => AnnotationOf(claim, LocalVolumeAnnotations.BackupSchedule);
+
+    private static string AnnotationOf(JsonObject? document, string key) =>
+        document.Text("metadata", "annotations", key);
+
+    // The leader acts with its own permissions, so the caller must have them too. A file may be of any namespace.
+    private void AuthorizeRestore(AdmissionRequest request, JsonObject? spec)
+    {
+        var source = spec.Text("file") != "" ? null
+            : spec.Text("backupNamespace") is [_, ..] other ? other : request.Namespace;
+        authorizer.Require(request.Caller,
+            new("get", request.Resource.Group, "volumebackups", "data", source, spec.TextOrNull("backup"), ""));
+        foreach (var verb in spec.Flag("replace") == true ? (string[])["create", "delete"] : ["create"])
+        {
+            authorizer.Require(request.Caller,
+                AccessRequest.For(verb, PersistentVolumeClaim.Resource, request.Namespace, spec.Text("claim")));
+        }
+    }
+}

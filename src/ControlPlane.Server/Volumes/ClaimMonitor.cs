@@ -1,0 +1,99 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>Starts scheduled backups, and advises the pods whose volume is on a lost node.</summary>
+internal sealed class ClaimMonitor(ControllerContext context)
+{
+    private const int FailedBackupsMax = 3;
+
+    // Events expire after an hour.
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(30);
+
+    private readonly Informer _claims = context.Informers.For(PersistentVolumeClaim.Resource);
+    private readonly Informer _volumes = context.Informers.For(PersistentVolume.Resource);
+    private readonly Informer _backups = context.Informers.For(VolumeBackup.Resource);
+    private readonly Informer _nodes = context.Informers.For(Node.Resource);
+    private readonly Informer _pods = context.Informers.For(Pod.Resource);
+    private Dictionary<(string Uid, string Subject), DateTimeOffset> _warnedAt = [];
+
+    public Informer[] Informers => [_claims, _volumes, _backups, _nodes, _pods];
+
+    /// <summary>Returns the states of the bound claims that have a schedule.</summary>
+    public async Task<List<(string Name, ScheduleState State)>> CheckAsync(TaskSupervisor tasks)
+    {
+        var states = new List<(string, ScheduleState)>();
+        var objects = new VolumeObjects(context.Client, tasks.Stopping);
+        _warnedAt = _warnedAt.Where(pair => context.Time.GetUtcNow() - pair.Value < WarningInterval).ToDictionary();
+        var byClaim = _backups.Cache.All().Select(item => item.As<VolumeBackup>())
+            .ToLookup(backup => (backup.Metadata.Namespace, backup.Spec.Claim));
+        await tasks.ForEachAsync(VolumeCopyController.Component, _claims.Cache.All(), item => item.Name, async item =>
+        {
+            if (item.As<PersistentVolumeClaim>() is not { Spec.VolumeName: [_, ..] volume } claim) return;
+            var backups = byClaim[(item.Namespace, item.Name)];
+            var node = _volumes.Cache.Get(null, volume)?.As<PersistentVolume>().LocalNode;
+            if (node is not null) Advise(item, node, backups);
+            if (claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is [_, ..] cron)
+            {
+                var state = ScheduleState.Of(cron, claim.Metadata.CreationTimestamp, backups, context.Time.GetUtcNow());
+                var isRejected = state.IsDue && !await TryStartAsync(objects, item, backups);
+                states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
+            }
+        });
+        return states;
+    }
+
+    public void Warn(ResourceObject about, string reason, string message) => context.Events.Record(
+        VolumeCopyController.Component, new(about.Key, about.Uid, null, "Warning", reason, message));
+
+    private async Task<bool> TryStartAsync(VolumeObjects objects, ResourceObject claim, IEnumerable<VolumeBackup> past)
+    {
+        // The first backup waits for the first pod, whose hook could not run yet.
+        if (!past.Any() && PodsOf(claim).Any(pod => pod.As<Pod>().Status.Phase == "Pending")) return true;
+        try
+        {
+            var failed = past.Where(backup => backup.Status.Phase == "Failed")
+                .OrderByDescending(backup => backup.Status.CompletionTime);
+            foreach (var old in failed.Skip(FailedBackupsMax - 1)) await objects.DeleteAsync(old);
+            await objects.CreateAsync<VolumeBackup>(claim.Namespace, new()
+            {
+                ["metadata"] = new JsonObject { ["generateName"] = $"{claim.Name}-" },
+                ["spec"] = new JsonObject { ["claim"] = claim.Name },
+            });
+            return true;
+        }
+        catch (ApiException rejection)
+        {
+            if (IsNews(claim, "")) Warn(claim, "VolumeBackupProblem", rejection.Message);
+            return false;
+        }
+    }
+
+    private void Advise(ResourceObject claim, string nodeName, IEnumerable<VolumeBackup> backups)
+    {
+        var node = _nodes.Cache.Get(null, nodeName)?.As<Node>();
+        if (node?.IsReady == true) return;
+        var advice = $"Claim {claim.Name} is on node {nodeName}, which is {(node is null ? "deleted" : "not ready")}. "
+            + $"If it is lost for good, {(node is null ? "" : $"run `kubectl delete node {nodeName}`, and ")}"
+            + (backups.Any(backup => backup.Status.Phase == "Succeeded")
+                ? $"restore the last backup: controlplane volume restore -n {claim.Namespace} {claim.Name} --replace"
+                : $"start empty, as there is no backup: kubectl delete pvc -n {claim.Namespace} {claim.Name}");
+        foreach (var pod in PodsOf(claim).Where(pod => IsNews(pod, advice))) Warn(pod, "VolumeNodeLost", advice);
+    }
+
+    private IEnumerable<ResourceObject> PodsOf(ResourceObject claim) =>
+        _pods.Cache.InNamespace(claim.Namespace!).Where(pod => VolumeObjects.Uses(pod.As<Pod>(), claim.Name));
+
+    private bool IsNews(ResourceObject about, string subject) =>
+        _warnedAt.TryAdd((about.Uid, subject), context.Time.GetUtcNow());
+}

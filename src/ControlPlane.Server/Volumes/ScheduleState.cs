@@ -1,0 +1,33 @@
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Schedules;
+using ControlPlane.Server.Backups;
+
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>What a claim's backup schedule needs now. Its VolumeBackups are the only record of the past.</summary>
+internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
+{
+    /// <param name="createdAt">The claim's creation time. Earlier backups are of another claim with its name.</param>
+    public static ScheduleState Of(
+        string schedule, DateTimeOffset createdAt, IEnumerable<VolumeBackup> backups, DateTimeOffset now)
+    {
+        if (!CronSchedule.TryParse(schedule, out var cron, out _) || cron.Next(now, TimeZoneInfo.Utc) is null)
+        {
+            return new(IsDue: false, IsFailing: true, IsStale: true);
+        }
+
+        // A time in the future comes from a wrong clock, and must not suspend backups.
+        var all = backups.Select(backup => (Start: backup.Metadata.CreationTimestamp, backup.Status))
+            .Where(backup => backup.Start >= createdAt && backup.Start <= now + BackupScheduler.RetryInterval)
+            .OrderBy(backup => (backup.Start, backup.Status.CompletionTime)).ToList();
+        var ended = all.Select(backup => backup.Status).LastOrDefault(status => status.CompletionTime is not null);
+        var succeededAt = all.Where(backup => backup.Status.Phase == "Succeeded").Select(backup => backup.Start)
+            .LastOrDefault(createdAt);
+        var isDue = all.TrueForAll(backup => backup.Status.CompletionTime is not null)
+            && (ended is null || now >= Next(all[^1].Start)
+                || (ended.Phase == "Failed" && now - ended.CompletionTime >= BackupScheduler.RetryInterval));
+        return new(isDue, IsFailing: ended?.Message is [_, ..], IsStale: now > Next(Next(succeededAt)));
+
+        DateTimeOffset? Next(DateTimeOffset? time) => time is { } after ? cron.Next(after, TimeZoneInfo.Utc) : null;
+    }
+}

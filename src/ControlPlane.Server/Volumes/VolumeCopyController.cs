@@ -1,0 +1,141 @@
+using System.Threading.Channels;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>
+/// Runs backups, restores and moves on the leader: one of each kind at a time in a namespace, oldest first. Deleting
+/// an object cancels its operation.
+/// </summary>
+internal sealed class VolumeCopyController : IController
+{
+    public const string Component = "volume-copies";
+
+    // An upload to S3 buffers 16 MiB, and all copies share the leader's network.
+    private const int ConcurrentBackupsMax = 4;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5), PauseMin = TimeSpan.FromMilliseconds(200);
+
+    private readonly ControllerContext _context;
+    private readonly ApiServerHost _api;
+    private readonly VolumeBackupSettings? _settings;
+    private readonly VolumeBackupMetrics _metrics;
+    private readonly ClaimMonitor _claims;
+    private readonly Informer _volumes;
+    private readonly Informer[] _operations;
+    private readonly SemaphoreSlim _backupSlots = new(ConcurrentBackupsMax);
+    private readonly Dictionary<(string Kind, string? Namespace), Running> _running = [];
+
+    // One pending signal suffices, since each pass reads the whole cache.
+    private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
+
+    public VolumeCopyController(
+        ControllerContext context, ApiServerHost api, VolumeBackupSettings? settings, VolumeBackupMetrics metrics)
+    {
+        (_context, _api, _settings, _metrics, _claims) = (context, api, settings, metrics, new(context));
+        _volumes = context.Informers.For(PersistentVolume.Resource);
+        ResourceDescriptor[] kinds = [VolumeOperation.Backups, VolumeOperation.Restores, VolumeOperation.Moves];
+        _operations = [.. kinds.Select(context.Informers.For)];
+        foreach (var informer in _operations) informer.OnChange(_ => Wake());
+    }
+
+    public string Name => Component;
+
+    private VolumeBackupSettings Settings => _settings ?? throw new CommandException(
+        "volume backups are off; start every server with --volume-backup-to and --volume-backup-key-file");
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            foreach (var informer in _operations.Concat(_claims.Informers)) await informer.WhenSynced(stop);
+            await using var tasks = new TaskSupervisor(_context.Logger, _context.Time);
+            await using var timer = _context.Time.CreateTimer(_ => Wake(), null, TimeSpan.Zero, Interval);
+            tasks.Every("volume-schedules", Interval, async _ => _metrics.Claims = await _claims.CheckAsync(tasks));
+            while (await _changes.Reader.ReadAsync(stop))
+            {
+                await SyncAsync(tasks, stop);
+                await Task.Delay(PauseMin, _context.Time, stop);
+            }
+        }
+        finally
+        {
+            _metrics.Claims = [];
+        }
+    }
+
+    private void Wake() => _changes.Writer.TryWrite(true);
+
+    private async Task SyncAsync(TaskSupervisor tasks, CancellationToken stop)
+    {
+        var pending = new List<ResourceObject>();
+        tasks.ForEach(Name, _operations.SelectMany(informer => informer.Cache.All()), item => item.Name, item =>
+        {
+            if (!VolumeOperation.HasEnded(item)) pending.Add(item);
+        });
+        foreach (var (lane, running) in _running.ToList())
+        {
+            if (!pending.Exists(item => item.Uid == running.Uid)) await running.Cancellation.CancelAsync();
+            if (running.IsDone && _running.Remove(lane)) running.Cancellation.Dispose();
+        }
+
+        var inUse = pending.Select(item => item.Uid).Concat(_running.Values.Select(running => running.Uid))
+            .Select(VolumeSwitch.CopyNameOf).ToHashSet();
+        var cleaner = new VolumeSwitch(new(_context.Client, stop));
+        await tasks.ForEachAsync(Name, _volumes.Cache.All(), item => item.Name, async item =>
+        {
+            var volume = item.As<PersistentVolume>();
+            if (!inUse.Contains(item.Name) && VolumeSwitch.NeedsCleanup(volume)) await cleaner.CleanUpAsync(item.Name);
+
+            // A deposed leader may have set it after the cleanup.
+            if (VolumeSwitch.LockOf(volume) is not { } copy || inUse.Contains(copy)) return;
+            await cleaner.UnlockAsync(item.Name, copy);
+        });
+
+        foreach (var lane in pending.GroupBy(item => (item.Resource.Plural, item.Namespace)))
+        {
+            if (_running.ContainsKey(lane.Key)) continue;
+            var next = lane.MinBy(item => item.ToDocument().Text("metadata", "creationTimestamp"))!;
+            var running = new Running(next.Uid, CancellationTokenSource.CreateLinkedTokenSource(tasks.Stopping));
+            _running[lane.Key] = running;
+            tasks.Run(Name, _ => ExecuteAsync(next, running));
+        }
+    }
+
+    // If this throws, the supervisor calls it again after a backoff.
+    private async Task ExecuteAsync(ResourceObject item, Running running)
+    {
+        var operation = new VolumeOperation(item, _context.Client, _context.Time, running.Cancellation.Token);
+        var agents = new VolumeAgents(_api, operation);
+        try
+        {
+            var error = await operation.RunAsync(async () => await (item.Resource.Plural switch
+            {
+                "volumebackups" => new VolumeBackupWriter(operation, agents, Settings).RunAsync(_backupSlots),
+                "volumerestores" => new VolumeCopier(operation, agents, _api.Client).RestoreAsync(Settings),
+                _ => new VolumeCopier(operation, agents, _api.Client).MoveAsync(),
+            }));
+            if (error is not null) _claims.Warn(item, $"{item.Resource.Kind.Kind}Problem", error);
+        }
+        catch (Exception) when (operation.Stop.IsCancellationRequested)
+        {
+            // The object was deleted, or the term has ended.
+        }
+
+        running.IsDone = true;
+        Wake();
+    }
+
+    private sealed record Running(string Uid, CancellationTokenSource Cancellation)
+    {
+        public bool IsDone { get; set; }
+    }
+}

@@ -1,0 +1,129 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Controllers.PersistentVolumes;
+using ControlPlane.Server.Messages;
+
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>
+/// The writes that give a claim a copy as its volume (ADR 144). The claim's <c>volumeName</c> is the commit point:
+/// <see cref="CleanUpAsync"/> reads it, and deletes whichever volume the claim does not have.
+/// </summary>
+internal sealed class VolumeSwitch(VolumeObjects objects)
+{
+    /// <summary>On a copy until its cleanup: the name of the volume that it replaces, or empty.</summary>
+    public const string Replaces = "controlplane.dev/replaces";
+
+    private const string Policy = "persistentVolumeReclaimPolicy";
+
+    public static string CopyNameOf(string operationUid) => $"copy-{operationUid}";
+
+    public static bool NeedsCleanup(PersistentVolume volume) =>
+        !volume.Metadata.IsBeingDeleted && volume.Metadata.Annotations?.ContainsKey(Replaces) == true;
+
+    /// <summary>Returns the copy's PersistentVolume, to which no claim can bind yet.</summary>
+    /// <param name="source">Null for a new claim.</param>
+    public async Task<PersistentVolume> BeginAsync(
+        string uid, PersistentVolumeClaim claim, PersistentVolume? source, Func<Task<Node>> chooseNode)
+    {
+        var name = CopyNameOf(uid);
+        if (await objects.FindAsync<PersistentVolume>(null, name) is { } resumed) return resumed;
+        if (source is not null) RequireIdle(source, name);
+        var document = VolumeDocument.OfDirectory(claim with { Metadata = claim.Metadata with { Uid = uid } },
+            new StorageClass { Metadata = new() { Name = claim.Spec.StorageClassName ?? "" } },
+            (await chooseNode()).Metadata.Name);
+        (document.Metadata()["name"], document.Object("spec", "csi")!["volumeHandle"]) = (name, name);
+        var annotations = document.Metadata().ObjectOrNew("annotations");
+        annotations[Replaces] = source?.Metadata.Name ?? "";
+        if (source is not null)
+        {
+            // A volume from before quotas may be larger than its claim.
+            annotations[LocalVolumeAnnotations.EnforceSize] =
+                source.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.EnforceSize) ?? "false";
+        }
+
+        return await objects.CreateAsync<PersistentVolume>(null, document);
+    }
+
+    /// <summary>Keeps the scheduler and the agent from starting a pod on the source.</summary>
+    public async Task LockAsync(PersistentVolume source, PersistentVolume copy)
+    {
+        source = await objects.GetAsync<PersistentVolume>(null, source.Metadata.Name);
+        RequireIdle(source, copy.Metadata.Name);
+        await SetLockAsync(source, copy.Metadata.Name);
+    }
+
+    /// <summary>Lets the claim have the verified copy.</summary>
+    /// <param name="claimUid">Null for a claim that is about to be created.</param>
+    public Task OfferAsync(PersistentVolume copy, string? claimUid, string? policy) => objects.PatchAsync(copy, new()
+    {
+        ["spec"] = new JsonObject { ["claimRef"] = new JsonObject { ["uid"] = claimUid }, [Policy] = policy },
+    });
+
+    public async Task CommitAsync(PersistentVolumeClaim claim, PersistentVolume source, PersistentVolume copy)
+    {
+        await OfferAsync(copy, claim.Metadata.Uid, source.Spec.PersistentVolumeReclaimPolicy);
+        var patch = VolumeObjects.Annotating(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
+        patch["spec"] = new JsonObject { ["volumeName"] = copy.Metadata.Name };
+        await objects.PatchAsync(claim, patch);
+    }
+
+    /// <summary>Completes or undoes an operation that has ended or was deleted. Idempotent.</summary>
+    public async Task CleanUpAsync(string copyName)
+    {
+        if (await objects.FindAsync<PersistentVolume>(null, copyName) is not { } copy || !NeedsCleanup(copy)) return;
+        var name = copy.Metadata.Annotations![Replaces];
+        if (name != "") await UnlockAsync(name, copyName);
+        var source = name == "" ? null : await objects.FindAsync<PersistentVolume>(null, name);
+        var claim = copy.Spec.ClaimRef is { Name: { } claimName } owner
+            ? await objects.FindAsync<PersistentVolumeClaim>(owner.Namespace, claimName) : null;
+        var isCommitted = claim?.Spec.VolumeName == copyName;
+        if (isCommitted && source is not null) await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
+        // If the claim is gone, it may have used the copy, which then has the policy that its owner chose.
+        if (!isCommitted) await ReleaseAsync(copy, claim is null ? copy.Spec.PersistentVolumeReclaimPolicy : "Delete");
+        if (await objects.FindAsync<PersistentVolume>(null, copyName) is { Metadata.IsBeingDeleted: false })
+        {
+            await objects.PatchAsync(copy, VolumeObjects.Annotating(Replaces, null));
+        }
+    }
+
+    public async Task UnlockAsync(string sourceName, string copyName)
+    {
+        var source = await objects.FindAsync<PersistentVolume>(null, sourceName);
+        if (source is not null && LockOf(source) == copyName) await SetLockAsync(source, null);
+    }
+
+    // A commit rewrites the copy and rejects a released one, so it cannot slip in after the claim was read.
+    private async Task ReleaseAsync(PersistentVolume volume, string? policy)
+    {
+        var release = new JsonObject { ["status"] = new JsonObject { ["phase"] = "Released" } };
+        release.Metadata()["resourceVersion"] = $"{volume.Metadata.ResourceVersion}";
+        await objects.PatchAsync(volume, release, "status");
+        if (volume.Spec.PersistentVolumeReclaimPolicy != policy)
+        {
+            await objects.PatchAsync(volume, new() { ["spec"] = new JsonObject { [Policy] = policy } });
+        }
+
+        if (policy == "Delete") await objects.DeleteAsync(volume);
+    }
+
+    private Task SetLockAsync(PersistentVolume source, string? copyName)
+    {
+        var patch = VolumeObjects.Annotating(LocalVolumeAnnotations.ReplacedBy, copyName);
+        patch.Metadata()["resourceVersion"] = $"{source.Metadata.ResourceVersion}";
+        return objects.PatchAsync(source, patch);
+    }
+
+    public static string? LockOf(PersistentVolume volume) =>
+        volume.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.ReplacedBy);
+
+    private static void RequireIdle(PersistentVolume source, string copyName)
+    {
+        if (!NeedsCleanup(source) && (LockOf(source) ?? copyName) == copyName) return;
+        throw new CommandException($"claim {source.Spec.ClaimRef?.Name} is being moved or restored; try again later");
+    }
+}

@@ -1,0 +1,158 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
+using ControlPlane.Commands.Follow;
+using ControlPlane.Server.Applying;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Volumes;
+
+namespace ControlPlane.Commands.Objects;
+
+/// <summary><c>controlplane volume</c>: each command creates an object, and waits while the leader copies.</summary>
+internal static class VolumeCommand
+{
+    private delegate Task Complete(JsonObject spec, Cluster cluster, ParseResult parsed, CancellationToken stop);
+
+    public static Command Create(Terminal terminal) =>
+        new CommandWithExamples("volume", "Back up, restore and move the claims of the class local.", """
+            controlplane volume backup data-db-0
+            controlplane get volumebackups
+            """)
+        {
+            WithAction(new CommandWithExamples("backup", "Copy a claim to the servers' backup storage.", """
+                controlplane volume backup data-db-0 --name before-upgrade
+                """), terminal, () => VolumeOperation.Backups, (_, _, _, _) => Task.CompletedTask),
+            CreateRestore(terminal),
+            CreateMove(terminal),
+        };
+
+    private static Command CreateMove(Terminal terminal)
+    {
+        var node = NodeOption();
+        var command = new CommandWithExamples("move", "Stop a claim's pods, and move its data to another node.", """
+            controlplane volume move data-db-0 --node worker-2
+            """)
+        {
+            node,
+        };
+        return WithAction(command, terminal, () => VolumeOperation.Moves, (spec, _, parsed, _) =>
+        {
+            spec["node"] = parsed.GetValue(node);
+            return Task.CompletedTask;
+        });
+    }
+
+    private static Command CreateRestore(Terminal terminal)
+    {
+        var node = NodeOption();
+        var backup = Text("--backup", "[NAMESPACE/]NAME", "The VolumeBackup (default: the claim's last one)");
+        var file = Text("--file", "PATH", "Instead, a path below --volume-backup-to; for administrators");
+        var size = Text("--size", "QUANTITY", "The size of a new claim (default: that of the backup's claim)");
+        var replace = new Option<bool>("--replace")
+        {
+            Description = "Delete the data of an existing claim, and restart its pods",
+        };
+        var command = new CommandWithExamples("restore", "Create a claim from a backup, or replace its data.", """
+            controlplane volume restore scratch --backup before-upgrade
+            controlplane volume restore data-db-0 --replace    # after its node was lost
+            """)
+        {
+            backup, file, size, replace, node,
+        };
+        return WithAction(command, terminal, () => VolumeOperation.Restores, async (spec, cluster, parsed, stop) =>
+        {
+            (spec["node"], spec["replace"]) = (parsed.GetValue(node), parsed.GetValue(replace));
+            (spec["file"], spec["size"]) = (parsed.GetValue(file), parsed.GetValue(size));
+            if (parsed.GetValue(backup)?.Split('/', 2) is { } parts)
+            {
+                (spec["backup"], spec["backupNamespace"]) = (parts[^1], parts.Length > 1 ? parts[0] : null);
+            }
+            else if (spec["file"] is null)
+            {
+                var last = await LastBackupAsync(cluster, spec.Text("claim"), stop);
+                terminal.Out.WriteLine($"using backup {last.Text("name")} of {last.Text("creationTimestamp")}");
+                spec["backup"] = last.Text("name");
+            }
+        });
+    }
+
+    private static async Task<JsonObject> LastBackupAsync(Cluster cluster, string claim, CancellationToken stop) =>
+        (await cluster.Client.ListAsync(VolumeOperation.Backups, new(cluster.Namespace), stop)).Items
+            .Select(item => item.ToDocument())
+            .Where(backup => backup.Text("spec", "claim") == claim && backup.Text("status", "phase") == "Succeeded")
+            .MaxBy(backup => backup.Text("status", "file"), StringComparer.Ordinal)?.Metadata()
+        ?? throw new CommandException($"claim {claim} has no backup; name another with --backup, from: "
+            + $"controlplane get volumebackups -n {cluster.Namespace}");
+
+    private static Option<string?> NodeOption() =>
+        Text("--node", "NODE", "The destination (default: a schedulable node)");
+
+    private static Option<string?> Text(string flag, string helpName, string description) =>
+        new(flag) { HelpName = helpName, Description = description };
+
+    // The kind is resolved late, so that other commands do not load the API's facts.
+    private static Command WithAction(
+        Command command, Terminal terminal, Func<ResourceDescriptor> kind, Complete complete)
+    {
+        var claim = new Argument<string>("claim") { Description = "A PersistentVolumeClaim", HelpName = "CLAIM" };
+        var name = Text("--name", "NAME", "The operation's name (default: the claim's, with a random suffix)");
+        command.Add(claim);
+        command.Add(name);
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var spec = new JsonObject { ["claim"] = parsed.GetValue(claim) };
+            await complete(spec, cluster, parsed, stop);
+            var document = new JsonObject { ["apiVersion"] = kind().Kind.ApiVersion, ["kind"] = kind().Kind.Kind };
+            document["spec"] = spec;
+            if (parsed.GetValue(name) is { } given) document.Metadata()["name"] = given;
+            else document.Metadata()["generateName"] = $"{spec.Text("claim")}-";
+            var created = await cluster.Client.CreateAsync(
+                kind(), cluster.Namespace, JsonBytes.Of(document), WriteQuery.Default, stop);
+            terminal.Out.WriteLine($"{ObjectLabel.Of(created)} created");
+            await FollowAsync(cluster.Client, created, terminal, stop);
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static async Task FollowAsync(
+        IResourceClient client, ResourceObject created, Terminal terminal, CancellationToken stop)
+    {
+        var (watch, step, bytes) = (CommandWatch.Create(terminal), "", (Done: 0L, Total: 0L));
+        JsonObject? status = null;
+        watch.Revision = created.ResourceVersion;
+        var result = await ProgressIndicator.ShowAsync(terminal, created.Name, WatchAsync(), bytes: () => bytes);
+        var message = PrintableText.Of(result.Text("message"));
+        if (result.Text("phase") == "Failed") throw new CommandException(message);
+        if (message != "") terminal.Error.WriteLine($"warning: {message}");
+        var destination = result.TextOrNull("file") ?? $"node {result.Text("node")}";
+        terminal.Out.WriteLine($"copied {ByteSize.Format(bytes.Done)} to {destination}");
+
+        async Task<JsonObject?> WatchAsync()
+        {
+            var query = new ListQuery(created.Namespace, FieldSelector: $"metadata.name={created.Name}");
+            await watch.RunAsync(client, created.Resource, query, list => Report(list.Items.SingleOrDefault()),
+                (type, item) => Report(type == WatchEventType.Deleted ? null : item), stop);
+            return status;
+        }
+
+        void Report(ResourceObject? item)
+        {
+            if (item is null) throw new CommandException($"{ObjectLabel.Of(created)} was deleted");
+            status = item.ToDocument().Object("status");
+            bytes = (status.Number("copiedBytes") ?? 0, status.Number("totalBytes") ?? 0);
+            if (VolumeOperation.HasEnded(item)) watch.Stop();
+            else if (status.Text("message") is [_, ..] next && next != step)
+            {
+                step = next;
+                terminal.Error.WriteLine((terminal.IsErrorInteractive ? "\r\e[K" : "") + PrintableText.Of(step));
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Server.Volumes;
+using ControlPlane.Tests.ApiServer;
+
+namespace ControlPlane.Tests.Backups;
+
+public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<ServerFixture>
+{
+    private VolumeObjects Objects => new(server.Host.Client, TestContext.Current.CancellationToken);
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public async Task After_any_step_of_a_move_cleanup_deletes_only_the_volume_that_the_claim_does_not_have(int count)
+    {
+        var (name, mover) = ($"v{count}", new VolumeSwitch(Objects));
+        var claim = await Objects.CreateAsync<PersistentVolumeClaim>("default", Parse($$"""
+            {"metadata": {"name": "{{name}}"}, "spec": {"volumeName": "{{name}}", "accessModes": ["ReadWriteOnce"],
+              "resources": {"requests": {"storage": "1Gi"} } } }
+            """));
+        await Objects.PatchAsync(claim, Parse("""{"status": {"phase": "Bound"}}"""), "status");
+        var source = await Objects.CreateAsync<PersistentVolume>(null, Parse($$"""
+            {"metadata": {"name": "{{name}}"}, "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
+              "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": "Delete"} }
+            """));
+        var copy = await mover.BeginAsync(
+            name, claim, source, () => Task.FromResult(new Node { Metadata = new() { Name = "b" } }));
+        Func<Task>[] steps =
+        [
+            () => mover.LockAsync(source, copy),
+            () => mover.OfferAsync(copy, claim.Metadata.Uid, "Retain"),
+            () => mover.CommitAsync(claim, source, copy),
+        ];
+        foreach (var step in steps.Take(count)) await step();
+
+        // The claim's owner cannot switch to an unverified copy, nor a deposed leader after the cleanup.
+        var early = Parse($$"""{"spec": {"volumeName": "{{copy.Metadata.Name}}"} }""");
+        if (count < 2) await Assert.ThrowsAsync<ApiException>(() => Objects.PatchAsync(claim, early));
+        await mover.CleanUpAsync(copy.Metadata.Name);
+        await mover.CleanUpAsync(copy.Metadata.Name);
+        if (count < 3)
+        {
+            await steps[0]();
+            await Assert.ThrowsAsync<ApiException>(steps[2]);
+            await mover.UnlockAsync(name, copy.Metadata.Name);
+        }
+
+        var kept = Assert.Single(await Objects.ListAsync<PersistentVolume>(null),
+            volume => volume.Metadata.Name.EndsWith(name) && !volume.Metadata.IsBeingDeleted).Metadata;
+        Assert.Equal(count < 3 ? name : copy.Metadata.Name, kept.Name);
+        Assert.Equal(kept.Name, (await Objects.GetAsync<PersistentVolumeClaim>("default", name)).Spec.VolumeName);
+        Assert.DoesNotContain(kept.Annotations?.Keys ?? [], key => key.Contains("replace"));
+    }
+
+    [Theory]
+    [InlineData("", 1, true, false, false)]
+    [InlineData("Succeeded@1", 59, false, false, false)]
+    [InlineData("Succeeded@1", 60, true, false, false)]
+    [InlineData("Succeeded@1 Running@60", 121, false, false, true)]
+    [InlineData("Succeeded@1 Failed@60", 64, false, true, false)]
+    [InlineData("Succeeded@1 Failed@60", 65, true, true, false)]
+    [InlineData("Failed@1 Succeeded@6", 30, false, false, false)]
+    [InlineData("Succeeded@-1 Succeeded@9999", 30, true, false, false)]
+    public void A_schedule_follows_from_the_backups(string past, int minute, bool isDue, bool isFailing, bool isStale)
+    {
+        var start = new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        var backups = past.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(text => text.Split('@'))
+            .Select(parts => (Phase: parts[0], At: start.AddMinutes(int.Parse(parts[1]))))
+            .Select(one => new VolumeBackup
+            {
+                Metadata = new() { CreationTimestamp = one.At },
+                Status = new()
+                {
+                    Phase = one.Phase,
+                    Message = one.Phase == "Succeeded" ? null : "why",
+                    CompletionTime = one.Phase == "Running" ? null : one.At,
+                },
+            });
+        Assert.Equal(
+            new(isDue, isFailing, isStale), ScheduleState.Of("@hourly", start, backups, start.AddMinutes(minute)));
+    }
+
+    private static JsonObject Parse(string json) => JsonNode.Parse(json)!.AsObject();
+}
