@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Boots Debian's kernel and NFS server in qemu, with two agents, and checks that their pods share an export through a
-# ReadWriteMany claim and an inline volume, and that no mount is left. The guest has no network interface.
+# ReadWriteMany claim and an inline volume, and that no mount is left. The guest has no network interface. A binary that
+# is not native needs minutes to start there.
 # usage, as root on Debian for x86-64 with qemu-system-x86, kmod and cpio: tests/nfs.sh BINARY
 set -euo pipefail
 binary=$(realpath "$1")
@@ -39,7 +40,7 @@ spec:
   containers: [{name: c, image: none, command: [sh, -c, "$4"], volumeMounts: [{name: v, mountPath: /tmp/v}]}]
 END
 }
-await() { echo "until grep -s . /tmp/v/$1; do sleep 1; done"; }
+await() { echo "until grep -s . /tmp/v/$1; do sleep 3; done"; }
 claim='persistentVolumeClaim: {claimName: shared}'
 {
   cat <<'END'
@@ -66,6 +67,7 @@ END
 cat > start/guest/opt/check <<'END'
 trap 'poweroff -f' EXIT
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/opt HOME=/run DOTNET_ROOT=/opt DOTNET_EnableWriteXorExecute=0
+export DOTNET_TieredPGO=0
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
 ip link set lo up
 echo '127.0.0.1 localhost a' > /etc/hosts
@@ -76,15 +78,15 @@ touch /var/lib/nfs/etab /var/lib/nfs/rmtab
 mount -t nfsd nfsd /proc/fs/nfsd; exportfs -a; rpc.mountd -N 3; rpc.nfsd -N 3 --grace-time 10 --lease-time 10
 
 cd /run
-controlplane dev --data a --runtime process --apply /opt/pods.yaml > a.log 2>&1 &
-until grep -s Ready: a.log; do kill -0 $! || { cat a.log; exit; }; sleep 1; done
-controlplane agent --name b --data b --runtime process --kubeconfig a/kubeconfig > b.log 2>&1 &
-for try in $(seq 200); do
+controlplane dev --data a --runtime process --apply /opt/pods.yaml 2>&1 | tee a.log &
+until grep -qs Ready: a.log; do kill -0 $!; sleep 3; done
+controlplane agent --name b --data b --runtime process --kubeconfig a/kubeconfig 2>&1 | tee b.log &
+for try in $(seq 60); do
   [ "$(cat a/agent/pods/*/state.json b/pods/*/state.json 2>&- | grep -o '"isOver":true' | wc -l)" = 3 ] &&
     ! grep -q kubernetes.io /proc/mounts && grep -q /missing b.log && break
-  sleep 1
+  sleep 5
 done
-cat a.log b.log a/agent/pods/*/logs/c/0.log b/pods/*/logs/c/0.log
+cat a/agent/pods/*/logs/c/0.log b/pods/*/logs/c/0.log
 echo "mounts left: $(grep -c kubernetes.io /proc/mounts), files:" $(ls /export/shared)
 END
 
@@ -98,7 +100,7 @@ exec /bin/switch_root /new /bin/dash -e /opt/check
 END
 chmod +x start/init
 (cd start && find . | cpio --quiet -o -H newc) > start.cpio
-timeout --foreground 500 qemu-system-x86_64 -cpu max -m 4G -nographic -no-reboot -nic none \
+timeout --foreground 900 qemu-system-x86_64 -cpu max -smp 2 -m 4G -nographic -no-reboot -nic none \
   -kernel kernel/boot/vmlinuz-* -initrd start.cpio -append "console=ttyS0 quiet panic=-1 hostname=a" < /dev/null |
   tee console
 
