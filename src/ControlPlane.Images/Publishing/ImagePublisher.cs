@@ -22,7 +22,7 @@ public sealed class ImagePublisher : IDisposable
     /// <param name="dockerConfig">The file with the logins of other registries. It need not exist.</param>
     public ImagePublisher(ApiConnection cluster, RegistryAddresses addresses, string dockerConfig)
     {
-        _http = new(new ClusterRegistryHandler(cluster));
+        _http = new(new ClusterRegistryHandler(cluster) { ReusesConnections = true });
         _registries = new(_http, addresses, TimeProvider.System) { LoginFile = dockerConfig };
         if (!File.Exists(dockerConfig)) return;
         try

@@ -12,6 +12,23 @@ namespace ControlPlane.Images.Registries;
 /// </summary>
 internal sealed class ClusterRegistryHandler(ApiConnection cluster) : DelegatingHandler(RegistryClient.CreateHandler())
 {
+    // Short, because a request on a connection to a vanished server has no connect timeout.
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(2);
+
+    private HttpMessageInvoker? _shared;
+
+    /// <summary>
+    /// Saves a command a TLS handshake per request. Otherwise each request uses the current CAs and client certificate,
+    /// as a daemon must.
+    /// </summary>
+    public bool ReusesConnections { get; init; }
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing) _shared?.Dispose();
+        base.Dispose(disposing);
+    }
+
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
@@ -41,10 +58,9 @@ internal sealed class ClusterRegistryHandler(ApiConnection cluster) : Delegating
     private async Task<HttpResponseMessage> SendToServerAsync(
         HttpRequestMessage request, Uri url, CancellationToken cancellationToken)
     {
-        // Not shared, so that each request uses the current CAs and client certificate. The response outlives it.
-        using var servers = new HttpMessageInvoker(HttpHandlers.Create(
-            ClientTls.Of(cluster.Config), HttpHandlers.ProxyFor(cluster.Config.Servers),
-            handler => handler.ConnectTimeout = TimeSpan.FromSeconds(15)));
+        // The response outlives its invoker.
+        using var own = ReusesConnections ? null : NewInvoker();
+        var servers = own ?? (_shared ??= NewInvoker());
         request.RequestUri = new(cluster.CurrentServer.AbsoluteUri.TrimEnd('/') + url.PathAndQuery);
         request.Headers.Authorization =
             cluster.Config.BearerToken?.Invoke() is { Length: > 0 } token ? new("Bearer", token) : null;
@@ -57,6 +73,10 @@ internal sealed class ClusterRegistryHandler(ApiConnection cluster) : Delegating
             request.RequestUri = url;
         }
     }
+
+    private HttpMessageInvoker NewInvoker() => new(HttpHandlers.Create(
+        ClientTls.Of(cluster.Config), HttpHandlers.ProxyFor(cluster.Config.Servers), handler =>
+            (handler.ConnectTimeout, handler.PooledConnectionIdleTimeout) = (TimeSpan.FromSeconds(15), IdleTimeout)));
 
     // This request needs a quorum, so it leaves the connection on a healthy server if there is one.
     private async Task FailOverAsync(CancellationToken cancellationToken)
