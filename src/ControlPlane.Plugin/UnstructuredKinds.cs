@@ -86,3 +86,12 @@ public sealed record VolumeAttachment : Unstructured<VolumeAttachment>;
 
 [Resource("storage.k8s.io/v1", "volumeattributesclasses", IsExternal = true)]
 public sealed record VolumeAttributesClass : Unstructured<VolumeAttributesClass>;
+
+[Resource("controlplane.dev/v1", "volumebackups", IsExternal = true)]
+public sealed record VolumeBackupResource : Unstructured<VolumeBackupResource>;
+
+[Resource("controlplane.dev/v1", "volumemoves", IsExternal = true)]
+public sealed record VolumeMoveResource : Unstructured<VolumeMoveResource>;
+
+[Resource("controlplane.dev/v1", "volumerestores", IsExternal = true)]
+public sealed record VolumeRestoreResource : Unstructured<VolumeRestoreResource>;
