@@ -57,6 +57,13 @@ internal sealed record ContainerSecurity(ulong Capabilities, bool AllowsPrivileg
             profile != "Unconfined");
     }
 
+    /// <summary>
+    /// Returns what the built-in runtime grants. It has no device cgroup, so MKNOD, which the <c>baseline</c> level
+    /// admits, would open every disk of the node. With SYS_ADMIN a container can reach those anyway.
+    /// </summary>
+    public ContainerSecurity WithoutDeviceAccess() =>
+        Has("SYS_ADMIN") ? this : this with { Capabilities = Capabilities & ~BitsOf(["MKNOD"]) };
+
     public IEnumerable<string> CapabilityNames => Names.Where(Has);
 
     public bool Has(string capability) => (Capabilities & BitsOf([capability])) != 0;

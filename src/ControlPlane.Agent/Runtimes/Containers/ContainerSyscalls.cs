@@ -193,6 +193,7 @@ internal static class ContainerSyscalls
     private static void DropPrivileges(SyscallScript calls, ContainerSecurity security)
     {
         const int dropFromBounding = 24, capabilityMax = 63, noNewPrivileges = 38, setFilter = 1;
+        security = security.WithoutDeviceAccess();
         for (var capability = 0; capability <= capabilityMax; capability++)
         {
             // Ignore errors: the kernel returns one for capabilities that it does not support.

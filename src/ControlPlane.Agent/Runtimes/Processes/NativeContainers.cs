@@ -94,6 +94,12 @@ internal sealed class NativeContainers(
             [.. image.Layers.Reverse().Select(layer => Path.GetFullPath(layer, Path.GetFullPath(store.Layers)))]);
         var user = UserOf(pod, container, image, root);
         var security = SecurityOf(pod, container);
+        if (security != security.WithoutDeviceAccess())
+        {
+            journal.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "CapabilityIgnored",
+                "This runtime grants MKNOD only together with SYS_ADMIN; add that, or use a node with --runtime oci");
+        }
+
         environment.TryAdd("HOME", user.Home);
         if (container.Tty == true) environment.TryAdd("TERM", "xterm");
         foreach (var left in Directory.EnumerateDirectories(Path.GetDirectoryName(stem)!, "*" + RootSuffix))

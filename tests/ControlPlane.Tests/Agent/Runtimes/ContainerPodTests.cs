@@ -107,7 +107,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
         await using var agent = await StartAsync();
         agent.Api.AddPod("usual", ImagePod($"{Rights}; unshare --user id"));
         agent.Api.AddPod("strict", ImagePod(Rights, main => main["securityContext"] = Given.Parse(
-            "{'capabilities':{'drop':['ALL'],'add':['NET_ADMIN']},'readOnlyRootFilesystem':true,"
+            "{'capabilities':{'drop':['ALL'],'add':['NET_ADMIN','MKNOD']},'readOnlyRootFilesystem':true,"
             + "'allowPrivilegeEscalation':false}"), spec => spec["securityContext"] = Given.Parse(
             "{'supplementalGroups':[7],'seccompProfile':{'type':'Unconfined'}}")));
         agent.Api.AddPod("mighty", ImagePod("ls /dev; grep ' /sys sysfs rw' /proc/mounts && unshare --net id",
