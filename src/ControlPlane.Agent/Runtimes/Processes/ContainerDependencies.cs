@@ -48,16 +48,6 @@ internal sealed class ContainerDependencies(
         }
 
         var services = await reader.ServicesAsync(pod, cancellationToken);
-        var assigned = await Devices.PrepareAsync(pod, container.Name, cancellationToken);
-        var devices = ContainerDevices.Of(container, assigned, isHostProcess: image is null);
-        foreach (var field in devices.Ignored)
-        {
-            events.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "CdiEditIgnored",
-                $"The agent does not apply the {field} of a CDI spec; only containerd with CDI enabled does");
-        }
-
-        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables,
-            devices.Grant.Variables, Devices.AssignsGpus);
         var paths = new Dictionary<string, string>();
         var readOnly = new HashSet<string>();
         foreach (var volume in mounted)
@@ -79,6 +69,17 @@ internal sealed class ContainerDependencies(
             };
         }
 
+        // After the volumes, so that waiting for one does not repeat a plug-in's PreStartContainer.
+        var assigned = await Devices.PrepareAsync(pod, container.Name, cancellationToken);
+        var devices = ContainerDevices.Of(container, assigned, isHostProcess: image is null);
+        foreach (var field in devices.Ignored)
+        {
+            events.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "CdiEditIgnored",
+                $"The agent does not apply the {field} of a CDI spec; only containerd with CDI enabled does");
+        }
+
+        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables,
+            devices.Grant.Variables, Devices.AssignsGpus);
         var mounts = volumes.Bind(container, paths, environment, readOnly);
         return (environment, [.. mounts, .. devices.Mounts], devices.Grant);
     }

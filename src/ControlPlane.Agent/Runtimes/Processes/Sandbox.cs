@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
 
@@ -49,8 +50,9 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
         foreach (var hiddenPath in hidden.Where(hiddenPath => !IsBelow(hiddenPath, Temporary)))
         {
             // A log shipper mounts the host's /var/log in order to see its subdirectories.
-            var parent = Path.GetDirectoryName(hiddenPath);
-            if (parent != "/" && volumes.Any(volume => volume.Source == parent && volume.Target == parent)) continue;
+            var isShipped = Path.GetDirectoryName(hiddenPath) == LogDirectory.Standard
+                && volumes.Any(volume => volume is { Source: LogDirectory.Standard, Target: LogDirectory.Standard });
+            if (isShipped) continue;
             if (!covers.Any(cover => IsBelow(hiddenPath, cover.Target)))
             {
                 covers.Add(new(directory.MaskDirectory(covers.Count), hiddenPath, IsReadOnly: false));

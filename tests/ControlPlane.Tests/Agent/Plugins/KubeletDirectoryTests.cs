@@ -70,6 +70,17 @@ public sealed class KubeletDirectoryTests : IDisposable
             () => agent.Api.All<Event>().Any(one => one.Reason == "InterfaceNotServed"), () => agent.Dump("driver"));
     }
 
+    [Theory]
+    [InlineData("/var/log", false)]
+    [InlineData("/var/lib", true)]
+    public void Mounting_its_parent_reveals_only_a_log_directory(string parent, bool isHidden)
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root");
+        var sandbox = Sandbox.Of(
+            new(_scratch.DirectoryPath, "uid"), new() { Name = "c" }, [new(parent, parent, false)], [$"{parent}/pods"]);
+        Assert.Equal(isHidden, sandbox.Mounts.Any(mount => mount.Target == $"{parent}/pods"));
+    }
+
     public void Dispose() => _scratch.Dispose();
 
     private KubeletDirectory Acquire(string agent, string? wanted = null) =>
