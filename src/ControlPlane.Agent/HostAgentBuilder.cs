@@ -62,7 +62,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         };
         var runtime = CreateRuntime(node, network, sources, dependencies, journal);
         node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
-        node = node with { AddDevices = devices.AddTo };
+        node = node with { AddDevices = devices.AddTo, VolumesInUse = () => volumes.InUse };
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
         status.HasMounts = volumes.HasMounts;
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);

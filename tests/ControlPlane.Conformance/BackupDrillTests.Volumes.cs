@@ -8,7 +8,7 @@ namespace ControlPlane.Conformance;
 public sealed partial class BackupDrillTests
 {
     private const string Rows = $"kubectl {PostgresPod.Query} 'select count(*), sum(n) from t'";
-    private const string Directories = "find worker-*/volumes -mindepth 1 -maxdepth 1 -printf '%H '";
+    private const string Directories = "find worker-*/volumes -mindepth 1 -maxdepth 1 -type d -printf '%H '";
 
     private readonly Dictionary<string, BinaryProcess> _nodes = [];
 

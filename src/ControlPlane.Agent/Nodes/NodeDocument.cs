@@ -22,6 +22,9 @@ internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Ca
     /// <summary>Adds the resources of device plug-ins to a status.</summary>
     public Action<JsonObject>? AddDevices { get; init; }
 
+    /// <summary>Part of a new Node, whose creation would otherwise release the volumes that are mounted.</summary>
+    public Func<IReadOnlyCollection<string>>? VolumesInUse { get; init; }
+
     /// <summary>Whether the node is simulated and runs no real containers.</summary>
     public bool IsSimulated => Labels.ContainsKey(Node.SimulatedLabel);
 }
@@ -37,6 +40,8 @@ internal static class NodeDocument
         var taints = new JsonArray([.. node.Taints.Select(ToJson)]);
         if (node.IsSimulated) taints.Add((JsonNode)ToJson(SimulatedTaint));
         if (taints.Count > 0) spec["taints"] = taints;
+        var status = Status(node, pressure, pressure, now, now);
+        if (node.VolumesInUse?.Invoke() is { Count: > 0 } inUse) status.SetTexts("volumesInUse", [.. inUse]);
         return new()
         {
             ["apiVersion"] = "v1",
@@ -48,7 +53,7 @@ internal static class NodeDocument
                 ["annotations"] = Ownership(agentId),
             },
             ["spec"] = spec,
-            ["status"] = Status(node, pressure, pressure, now, now),
+            ["status"] = status,
         };
     }
 

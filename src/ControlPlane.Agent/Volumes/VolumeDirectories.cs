@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes;
 
@@ -40,6 +41,11 @@ internal sealed class VolumeDirectories(string data)
         }
 
         if (!Directory.Exists(path)) Create(volume, path, wasUsed);
+        if (volume.Metadata.Name.StartsWith("copy-", StringComparison.Ordinal) && !File.Exists(UseMarkOf(path)))
+        {
+            AtomicFile.Write(UseMarkOf(path), "", AtomicFile.OwnerOnly, Durability.PowerLoss);
+        }
+
         ApplyQuota(volume);
         return path;
     }
@@ -73,6 +79,10 @@ internal sealed class VolumeDirectories(string data)
     public void Remove(PersistentVolume volume)
     {
         var path = PathOf(volume);
+
+        // A restored cluster can undo a move that has succeeded. The copy is then the only one, and stays as an orphan.
+        var isUncommitted = volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.Replaces) == true;
+        if (isUncommitted && File.Exists(UseMarkOf(path))) return;
         RecursiveDelete.Delete(StagingOf(path).Partial);
         RecursiveDelete.Delete(StagingOf(path).Complete);
 
@@ -80,7 +90,10 @@ internal sealed class VolumeDirectories(string data)
         MountTable.UnmountBelow(path);
         ProjectQuota.Limit(path, 0);
         RecursiveDelete.Delete(path);
+        RecursiveDelete.Delete(UseMarkOf(path));
     }
+
+    private string UseMarkOf(string path) => Path.Combine(Root, $".{Path.GetFileName(path)}.used");
 
     public string PathOf(PersistentVolume volume)
     {

@@ -15,8 +15,7 @@ namespace ControlPlane.Server.Volumes;
 /// </summary>
 internal sealed class VolumeSwitch(VolumeObjects objects)
 {
-    /// <summary>On a copy until its cleanup: the name of the volume that it replaces, or empty.</summary>
-    public const string Replaces = "controlplane.dev/replaces";
+    public const string Replaces = LocalVolumeAnnotations.Replaces;
 
     private const string Policy = "persistentVolumeReclaimPolicy";
 

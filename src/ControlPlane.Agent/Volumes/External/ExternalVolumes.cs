@@ -21,6 +21,8 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
 
     public CsiRegistry Drivers { get; } = new(api, context.Time);
 
+    public IReadOnlyCollection<string> InUse => _inUse.Names;
+
     /// <summary>Resumes the volumes of the last agent. Call it before any pod is synced.</summary>
     public void Start(PodRunner pods)
     {

@@ -14,6 +14,8 @@ internal sealed class VolumesInUse(StorageApi api)
     private ImmutableSortedSet<string> _names = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
     private volatile bool _isStale;
 
+    public IReadOnlyCollection<string> Names => _names;
+
     /// <summary>Changes the list in memory. <see cref="ReportAsync"/> stores it.</summary>
     public void Set(string volume, bool isInUse) =>
         ImmutableInterlocked.Update(ref _names, names => isInUse ? names.Add(volume) : names.Remove(volume));

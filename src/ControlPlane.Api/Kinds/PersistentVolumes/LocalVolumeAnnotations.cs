@@ -12,6 +12,9 @@ public static class LocalVolumeAnnotations
     /// <summary>On a volume: "true" if its agent should set a project quota.</summary>
     public const string EnforceSize = "controlplane.dev/enforce-size";
 
+    /// <summary>On a copy until its cleanup: the name of the volume that it replaces, or empty.</summary>
+    public const string Replaces = "controlplane.dev/replaces";
+
     /// <summary>On a volume: the copy that its claim may switch to. No pod can start to use it (ADR 144).</summary>
     public const string ReplacedBy = "controlplane.dev/replaced-by";
 }

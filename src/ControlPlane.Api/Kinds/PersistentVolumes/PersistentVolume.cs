@@ -61,7 +61,7 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
 
     /// <summary>Whether several nodes may use the volume at once.</summary>
     [JsonIgnore]
-    public bool IsMultiNode => Spec.AccessModes.Any(mode => mode is "ReadWriteMany" or "ReadOnlyMany");
+    public bool IsMultiNode => Spec.AccessModes.Contains("ReadWriteMany") || Spec.AccessModes is ["ReadOnlyMany"];
 
     /// <summary>The deprecated name of <c>LocalNode</c>.</summary>
     [Obsolete("Use LocalNode.")]
