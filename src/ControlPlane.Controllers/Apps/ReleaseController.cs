@@ -1,6 +1,5 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Leases;
-using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 

@@ -5,7 +5,6 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
-using ControlPlane.Commands.Follow;
 using ControlPlane.Server.Applying;
 using ControlPlane.Server.Messages;
 using ControlPlane.Server.Volumes;
