@@ -159,7 +159,11 @@ internal sealed partial class DeployCommand(Terminal terminal)
         var session = new AppSession(cluster, store, terminal, timeout);
         var release = await (await session.ReleaserAsync(stop)).ReleaseAsync(async () =>
             new(app with { Image = $"{Pin(image)}" }, await store.ConfigAsync(null, stop), "Deploy"), stop);
-        if (parsed.GetValue(_registry) is not null) await publisher.PushAsync(image, target, stop);
+        if (parsed.GetValue(_registry) is not null)
+        {
+            await ImagePushCommand.PushAsync(publisher, image, target, terminal, stop);
+        }
+
         await session.AnnounceAsync(release, stop);
     }
 
