@@ -67,9 +67,10 @@ seeds:
   kind: Workflow
   metadata: {name: plain}
   spec: &steps
+    parameters: {day: today}
     steps:
     - name: first
-      job: &step {completionMode: Indexed, completions: 2, template: {spec: {containers: [{name: main, image: tools}]}}}
+      job: &step {completionMode: Indexed, completions: 1, template: {spec: {containers: [{name: main, image: tools}]}}}
 - {apiVersion: controlplane.dev/v1, kind: WorkflowRun, metadata: {name: plain}, spec: *steps}
 - {apiVersion: controlplane.dev/v1, kind: VolumeBackup, metadata: {name: plain}, spec: {claim: absent}}
 - {apiVersion: controlplane.dev/v1, kind: VolumeRestore, metadata: {name: plain}, spec: {claim: absent, backup: absent}}
@@ -151,6 +152,7 @@ samples:
   HPAScalingPolicy: {type: Pods, value: 1, periodSeconds: 60}
   MetricSpec: {type: External, external: {metric: {name: x$i}, target: {type: AverageValue, averageValue: "1"}}}
   WorkflowStep: {name: x$i, job: *step}
+  WorkflowStep.inputs: {name: x$i, parameter: day}
   PodGroupTemplate: {name: x$i, schedulingPolicy: {gang: {minCount: 2}}}
   CompositePodGroupTemplate:
     name: c$i
