@@ -100,7 +100,7 @@ internal sealed class AcmeController : IController
         }
         catch (Exception error) when (!stop.IsCancellationRequested)
         {
-            // The store has rejected a write, so it cannot hold the backoff either. The next sweep decides anew.
+            // The store has rejected a write, so it cannot hold the backoff either. The next sweep retries.
             tasks.Report(Name, error, host.Name);
             Record("Warning", "CertificateFailed", $"cannot store the order for {host.Name}: {error.Message}");
             await Task.Delay(ErrorPause, _context.Time, stop);

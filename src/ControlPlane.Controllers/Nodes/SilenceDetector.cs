@@ -17,7 +17,7 @@ namespace ControlPlane.Controllers.Nodes;
 
 /// <summary>
 /// Pings the agents, and taints a node that no server can reach (ADR 140). It counts rounds and reads no clock, so a
-/// leader that stalls or whose clock jumps suspects nobody.
+/// leader that stalls or whose clock jumps suspects no node.
 /// </summary>
 internal sealed class SilenceDetector
 {

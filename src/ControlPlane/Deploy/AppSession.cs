@@ -39,7 +39,7 @@ internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Termi
     {
         var from = ImagePushCommand.ParseName("the release's image", source.Image);
 
-        // Whoever can write a release must not get the caller to copy the image of a third namespace.
+        // A user who can write a release must not get the caller to copy the image of a third namespace.
         if (from.Registry != ImageTag.RegistryHost || from.Repository != $"{source.Namespace}/{source.Name}")
         {
             return source.Image;
