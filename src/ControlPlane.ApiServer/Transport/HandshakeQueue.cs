@@ -4,13 +4,19 @@ using Microsoft.AspNetCore.Connections;
 namespace ControlPlane.ApiServer.Transport;
 
 /// <summary>
-/// Connection middleware that starts only a few TLS handshakes per pass through the thread pool's queue. Each takes
-/// milliseconds of CPU, so a reconnect storm would otherwise delay Raft's heartbeats by seconds (ADR 60).
+/// Connection middleware that starts a TLS handshake only when the thread pool has caught up with the established
+/// connections, so that a reconnect storm is admitted at the rate that the server can serve (ADR 60).
 /// </summary>
 internal sealed class HandshakeQueue(int concurrency, TimeProvider time)
 {
     /// <summary>How long a connection may stay silent. The same as Kestrel's handshake timeout.</summary>
     public static readonly TimeSpan HelloTimeout = TimeSpan.FromSeconds(10);
+
+    // The pool is behind if a pass through its queue takes longer.
+    private static readonly TimeSpan PassMax = TimeSpan.FromMilliseconds(5);
+
+    // An operator must be able to connect to a server that never catches up.
+    private static readonly TimeSpan DeferralMax = TimeSpan.FromMilliseconds(100);
 
     // Newest first, because the oldest clients are about to time out. File descriptors bound the queue.
     private readonly ConcurrencyLimiter _permits = new(new()
@@ -27,12 +33,24 @@ internal sealed class HandshakeQueue(int concurrency, TimeProvider time)
         Task serving;
         using (permit)
         {
-            await Task.Yield();
+            await WaitForPoolAsync();
             // Returns as soon as it has to wait for the client, so a slow client holds no permit.
             serving = next(connection);
         }
 
         await serving;
+    }
+
+    private async Task WaitForPoolAsync()
+    {
+        var started = time.GetTimestamp();
+        for (var queued = started; ;)
+        {
+            await Task.Yield();
+            var now = time.GetTimestamp();
+            if (time.GetElapsedTime(queued, now) <= PassMax || time.GetElapsedTime(started, now) >= DeferralMax) return;
+            queued = now;
+        }
     }
 
     /// <returns>Null if the client disconnected or sent nothing.</returns>

@@ -29,6 +29,20 @@ public sealed class HandshakeQueueTests
         Assert.Equal([0, 3, 1], order);
     }
 
+    [Theory]
+    [InlineData(1, 1, 5)]
+    [InlineData(10, 100, 140)]
+    public async Task A_handshake_waits_for_a_busy_pool_but_not_forever(int passMilliseconds, int waitMin, int waitMax)
+    {
+        var connection = new PipeConnection();
+        await connection.SendAsync();
+        _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(passMilliseconds);
+
+        await new HandshakeQueue(1, _time).InvokeAsync(connection, _ => Task.CompletedTask);
+
+        Assert.InRange((_time.GetUtcNow() - _time.Start).TotalMilliseconds, waitMin, waitMax);
+    }
+
     [Fact]
     public async Task Silent_and_stalled_clients_delay_nobody()
     {
