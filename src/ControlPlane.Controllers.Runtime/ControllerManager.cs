@@ -8,7 +8,7 @@ namespace ControlPlane.Controllers.Runtime;
 
 /// <summary>
 /// Runs controllers with their shared informers. Each call to <see cref="RunAsync"/> covers one leadership
-/// term: it starts with empty caches and awaits every task before returning, so terms never overlap.
+/// term: it creates new controllers and awaits every task before returning, so terms never overlap.
 /// </summary>
 /// <param name="client">The API client. In-process on a server.</param>
 /// <param name="create">Creates the controllers of one term.</param>
@@ -28,6 +28,14 @@ public sealed class ControllerManager(
 
     /// <summary>The source of retry jitter. Must be thread-safe.</summary>
     public Random Random { get; init; } = Random.Shared;
+
+    /// <inheritdoc cref="InformerSet.Caches"/>
+    public SharedCaches? Caches { get; init; }
+
+    /// <summary>Returns a revision that includes every write so far. Shared caches catch up to it first.</summary>
+    public Func<long> LatestRevision { get; init; } = () => 0;
+
+    internal bool WritesEvents { get; init; } = true;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly ILogger _logger = logger ?? NullLogger.Instance;
@@ -51,13 +59,19 @@ public sealed class ControllerManager(
     {
         using var term = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var events = new EventRecorder(client, _time, _logger);
-        var informers = new InformerSet(client, _time, _logger, Random) { Events = events };
+        var informers = new InformerSet(client, _time, _logger, Random)
+        {
+            Events = events,
+            Caches = Caches,
+            RevisionMin = LatestRevision(),
+        };
         var context = new ControllerContext(client, informers, events, _time, _logger) { Random = Random };
         ImmutableArray<IController> controllers = [.. create(context)];
 
         Exception? fault = null;
         var tasks = controllers.Select(controller => controller.RunAsync(term.Token))
-            .Append(informers.RunAsync(term.Token)).Append(events.RunAsync(term.Token)).ToList();
+            .Append(informers.RunAsync(term.Token)).ToList();
+        if (WritesEvents) tasks.Add(events.RunAsync(term.Token));
         while (tasks.Count > 0)
         {
             var ended = await Task.WhenAny(tasks);

@@ -54,6 +54,12 @@ public sealed class InformerSet(
     /// </summary>
     public EventRecorder? Events { get; init; }
 
+    /// <summary>The caches to mirror, or null to list and watch each kind.</summary>
+    public SharedCaches? Caches { get; init; }
+
+    /// <summary>The revision that a shared cache must reach before it counts as synced.</summary>
+    public long RevisionMin { get; init; }
+
     /// <summary>Returns the informer for a kind, creating it on first use.</summary>
     public Informer For(ResourceDescriptor resource)
     {
@@ -74,8 +80,9 @@ public sealed class InformerSet(
         ];
         if (resource.Kind == PersistentVolume.Resource.Kind) indexes = indexes.Add(VolumesByHandle);
         if (resource.Kind == CsiKinds.Attachments.Kind) indexes = [.. indexes, AttachmentsByVolume, AttachmentsByNode];
-        return new Informer(client, resource, indexes: indexes, time: time, chance: random)
+        return new Informer(Caches?.Client ?? client, resource, indexes: indexes, time: time, chance: random)
         {
+            Feed = Caches is null ? null : (mirror, stop) => Caches.FeedAsync(mirror, RevisionMin, stop),
             OnInterrupted = error => logger.WatchInterrupted(error, resource.QualifiedName),
             OnHandlerFailed = (change, error) =>
             {

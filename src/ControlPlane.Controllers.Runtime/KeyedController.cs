@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Threading.Channels;
 using ControlPlane.Api.Errors;
@@ -15,26 +16,38 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     : IController, IQueueWorker where TKey : notnull
 {
     // A key that needs no write never awaits. Above this backlog, as at the start of a term, workers yield after each
-    // key, or they would occupy the thread pool for so long that the leader misses its heartbeats.
+    // key, or they would occupy the thread pool and delay all requests.
     private const int BacklogMin = 16;
 
     // Conflicts are retried after 5 ms. A cap of ten minutes would take too long to notice a raised quota.
     private static readonly Backoff FailureBackoff = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMinutes(1), 0.1);
 
+    // The keys of the initial lists, most of which need no work. They join the queue one by one, so that a new change
+    // does not wait behind all of them.
+    private readonly ConcurrentQueue<TKey> _initialKeys = [];
+
     public string Name => name;
 
-    public bool IsIdle => Queue.Count == 0 && Queue.TakenCount == 0;
+    public bool IsIdle => Backlog == 0 && Queue.TakenCount == 0;
 
     protected ControllerContext Context => context;
 
     protected WorkQueue<TKey> Queue { get; } = new(FailureBackoff, time: context.Time, chance: context.Random);
 
+    private int Backlog => _initialKeys.Count + Queue.Count;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        using var metrics = new ControllerMetrics(name, () => Queue.Count);
+        using var metrics = new ControllerMetrics(name, () => Backlog);
         try
         {
             await WhenReadyAsync(cancellationToken);
+            for (var excess = Queue.Count - BacklogMin; excess > 0 && Queue.TryTake(out var key); excess--)
+            {
+                _initialKeys.Enqueue(key);
+                Queue.Done(key);
+            }
+
             await Task.WhenAll(Enumerable.Range(0, workers).Select(_ => WorkAsync(metrics, cancellationToken)));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -58,9 +71,12 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
 
     private async Task WorkAsync(ControllerMetrics metrics, CancellationToken cancellationToken)
     {
-        while (true)
+        for (var turn = 0u; ; turn++)
         {
-            if (Queue.Count > BacklogMin) await Task.Yield();
+            if (Backlog > BacklogMin) await Task.Yield();
+            // A busy queue takes one every other turn, so that neither kind of key starves.
+            if (turn % 2 == 0) TryAddInitialKey();
+            while (!_initialKeys.IsEmpty && Queue.Count < workers && TryAddInitialKey()) continue;
             TKey key;
             try
             {
@@ -98,6 +114,14 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
                 metrics.Record(started);
             }
         }
+    }
+
+    private bool TryAddInitialKey()
+    {
+        if (!_initialKeys.TryDequeue(out var key)) return false;
+        if (Queue.Add(key)) return true;
+        _initialKeys.Enqueue(key);
+        return false;
     }
 
     private void HandleResult(TKey key, SyncResult result)

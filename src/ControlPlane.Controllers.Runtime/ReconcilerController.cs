@@ -51,7 +51,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
             ? change =>
                 Enqueue(change.Latest, (change, concerns), static state => AffectedKeys(state.change, state.concerns))
             : change => Queue.Add(change.Name));
-        foreach (var source in interest.Sources) Subscribe(source);
+        foreach (var source in interest.Sources) Subscribe(source, enqueuesAll: interest.Concerns is null);
     }
 
     protected PlanExecutor Executor { get; }
@@ -114,12 +114,12 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         TrackWrites(key, writes, Context.Time.GetUtcNow());
     }
 
-    private void Subscribe(Interest.Source source)
+    private void Subscribe(Interest.Source source, bool enqueuesAll)
     {
         var informer = Context.Informers.For(source.Resource);
         if (source.IsOwned)
         {
-            informer.OnChange(change =>
+            OnChange(change =>
             {
                 EnqueueOwner(change.New, source.GatherTime);
                 EnqueueOwner(change.Old, source.GatherTime);
@@ -130,7 +130,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         // them then.
         if (source.Wakes is { } wakes)
         {
-            informer.OnChange(change =>
+            OnChange(change =>
             {
                 if (_primary.Cache.Count > 0) Enqueue(change.Latest, change.Latest, wakes);
             });
@@ -138,7 +138,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
 
         if (source.WakesInWorld is { } wakesInWorld)
         {
-            informer.OnChange(change =>
+            OnChange(change =>
             {
                 if (_primary.Cache.Count == 0) return;
                 var world = new CacheWorld(_informers, Context.Time.GetUtcNow());
@@ -150,11 +150,17 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
 
         if (source.WakesWhenGone is { } wakesWhenGone)
         {
-            informer.OnChange(change =>
+            OnChange(change =>
             {
                 if (change.IsDeleted) Enqueue(change.Latest, new(_informers, Context.Time.GetUtcNow()), wakesWhenGone);
             });
         }
+
+        // If every primary object is reconciled once all caches have synced, the other kinds' initial lists add no key.
+        void OnChange(Action<CacheChange> handler) => informer.OnChange(change =>
+        {
+            if (informer.HasSynced || !enqueuesAll) handler(change);
+        });
     }
 
     private static ObjectName[] AffectedKeys(CacheChange change, Func<ResourceObject, bool> concerns) =>

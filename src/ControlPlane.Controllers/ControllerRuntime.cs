@@ -22,9 +22,19 @@ public sealed class ControllerRuntime(
 {
     private readonly ControllerOptions _options = options ?? new();
 
+    /// <inheritdoc cref="ControllerManager.Caches"/>
+    public SharedCaches? Caches { get; init; }
+
+    /// <inheritdoc cref="ControllerManager.LatestRevision"/>
+    public Func<long> LatestRevision { get; init; } = () => 0;
+
     /// <inheritdoc cref="ControllerManager.RunAsync"/>
-    public Task RunAsync(CancellationToken cancellationToken) =>
-        new ControllerManager(client, Create, time, logger) { Random = _options.Random }.RunAsync(cancellationToken);
+    public Task RunAsync(CancellationToken cancellationToken) => new ControllerManager(client, Create, time, logger)
+    {
+        Random = _options.Random,
+        Caches = Caches,
+        LatestRevision = LatestRevision,
+    }.RunAsync(cancellationToken);
 
     private IEnumerable<IController> Create(ControllerContext context) =>
         [.. BuiltInControllers.For(context, _options), .. others.Select(make => make(context))];

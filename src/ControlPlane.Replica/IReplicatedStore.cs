@@ -28,6 +28,12 @@ public interface IReplicatedStore
     Task<ProposalOutcome> ProposeAsync(Command command, CancellationToken cancellationToken);
 
     /// <summary>
+    /// Proposes a transaction or batch that is committed before the next leader's first read, or never. It is rejected
+    /// unless this member is the leader of <paramref name="term"/>.
+    /// </summary>
+    Task<ProposalOutcome> ProposeInTermAsync(Command command, long term, CancellationToken cancellationToken);
+
+    /// <summary>
     /// Completes when <see cref="Latest"/> has a revision above <paramref name="after"/>, immediately if it already
     /// does.
     /// </summary>

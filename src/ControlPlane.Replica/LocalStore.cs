@@ -37,7 +37,12 @@ public sealed class LocalStore : IReplicatedStore, IVersionedStore
 
     public StoreView Latest => _view.Value;
 
-    public Leadership Leadership => _leadership.Value;
+    /// <summary>Set it to simulate an election.</summary>
+    public Leadership Leadership
+    {
+        get => _leadership.Value;
+        set => _leadership.Publish(value);
+    }
 
     public IReadOnlyList<MemberStatus> Members { get; } = [
         new MemberStatus(Self, "local", "127.0.0.1:0", MemberRole.Leader, MatchIndex: null)];
@@ -58,6 +63,11 @@ public sealed class LocalStore : IReplicatedStore, IVersionedStore
             return Task.FromResult<ProposalOutcome>(new ProposalOutcome.Committed(result));
         }
     }
+
+    public Task<ProposalOutcome> ProposeInTermAsync(Command command, long term, CancellationToken cancellationToken) =>
+        Leadership is { IsLeader: true } leading && leading.Term == term
+            ? ProposeAsync(command, cancellationToken)
+            : Task.FromResult<ProposalOutcome>(new ProposalOutcome.Fenced());
 
     /// <summary>Returns the stored TTL without counting down, because leases do not expire in this store.</summary>
     public TimeSpan? LeaseRemaining(LeaseId lease) =>

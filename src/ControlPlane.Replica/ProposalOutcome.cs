@@ -19,6 +19,9 @@ public abstract record ProposalOutcome
     /// </summary>
     public sealed record Rejected(string Reason) : ProposalOutcome;
 
+    /// <summary>The proposal was tied to a term that has ended, and will never be committed.</summary>
+    public sealed record Fenced : ProposalOutcome;
+
     /// <summary>
     /// The proposal may or may not be committed, because leadership was lost or it timed out after being appended. Read
     /// before retrying.

@@ -34,6 +34,7 @@ public sealed class InProcessClient : IResourceClient
     private readonly ApiPipeline _pipeline;
     private readonly Caller _caller;
     private List<string>? _warnings;
+    private long? _term;
 
     // A server has only a few dozen in-process watches. Agents and kubectl use HTTP.
     private ImmutableArray<OpenWatch> _watches = [];
@@ -42,10 +43,14 @@ public sealed class InProcessClient : IResourceClient
         (_pipeline, _caller) = (pipeline, caller ?? Caller.Server);
 
     /// <summary>Returns a client whose requests are authorized and admitted as another user.</summary>
-    public InProcessClient For(Caller caller) => new(_pipeline, caller);
+    public InProcessClient For(Caller caller) => new(_pipeline, caller) { _term = _term };
+
+    /// <summary>Returns a client whose writes fail unless this server is the leader of a term.</summary>
+    public InProcessClient InTerm(long term) => new(_pipeline, _caller) { _term = term };
 
     /// <summary>Returns a client that adds the warnings of its writes to a list, and so is not thread-safe.</summary>
-    public InProcessClient WarningTo(List<string> warnings) => new(_pipeline, _caller) { _warnings = warnings };
+    public InProcessClient WarningTo(List<string> warnings) =>
+        new(_pipeline, _caller) { _warnings = warnings, _term = _term };
 
     public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
         RunAsync(AccessTo("get", key), () => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
@@ -213,6 +218,7 @@ public sealed class InProcessClient : IResourceClient
     // Authorizes the call and maps store exceptions to API errors, so that this client fails like the HTTP client.
     private async Task<T> RunAsync<T>(AccessRequest access, Func<Task<T>> call, ReadOnlyMemory<byte> body = default)
     {
+        Proposals.Term.Value = _term;
         var record = Audit(access)?.SetDecision(false);
         if (_pipeline.Audit is not null) AuditRecord.Current = record;
         try

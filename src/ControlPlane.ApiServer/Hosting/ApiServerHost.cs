@@ -110,6 +110,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>The API client for in-process components.</summary>
     public InProcessClient Client { get; }
 
+    /// <summary>The latest revision that this server has applied.</summary>
+    public long Revision => _pipeline.Context.Store.Latest.Revision.Value;
+
     /// <summary>Authorizes users of in-process components, such as the dashboard.</summary>
     public IAuthorizer Authorizer => _pipeline.Authorizer;
 

@@ -13,19 +13,28 @@ internal static class Proposals
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>The leadership term to which the current call's writes are tied, or null.</summary>
+    public static AsyncLocal<long?> Term { get; } = new();
+
     /// <summary>Completes when the command is committed and applied on this server.</summary>
     /// <exception cref="ApiException">
     /// 507 if the store is full, 503 if there is no leader, 429 if the log is full, 504 if the outcome is unknown.
     /// </exception>
     public static Task<T> ProposeAsync<T>(
         this PipelineContext context, Command command, CancellationToken cancellationToken) where T : Result =>
-        context.ProposeAsync<T>(() => context.Store.ProposeAsync(command, cancellationToken), cancellationToken);
+        context.ProposeAsync<T>(
+            () => Term.Value is { } term
+                ? context.Store.ProposeInTermAsync(command, term, cancellationToken)
+                : context.Store.ProposeAsync(command, cancellationToken),
+            cancellationToken);
 
-    /// <summary>Proposes a Lease renewal, which is batched with others.</summary>
+    /// <summary>Proposes a Lease renewal, which is batched with others unless it is tied to a term.</summary>
     public static Task<TransactionResult> ProposeRenewalAsync(
         this PipelineContext context, Transaction renewal, CancellationToken cancellationToken) =>
-        context.ProposeAsync<TransactionResult>(
-            () => context.Renewals.ProposeAsync(renewal, cancellationToken), cancellationToken);
+        Term.Value is not null
+            ? context.ProposeAsync<TransactionResult>(renewal, cancellationToken)
+            : context.ProposeAsync<TransactionResult>(
+                () => context.Renewals.ProposeAsync(renewal, cancellationToken), cancellationToken);
 
     /// <summary>Maps a rejection by the store to an API error.</summary>
     public static ApiException ErrorFor(RejectedResult result) => result.Rejection switch
@@ -57,6 +66,8 @@ internal static class Proposals
                 case ProposalOutcome.NotLeader:
                     throw ApiErrors.ServiceUnavailable("the cluster has no leader; the write was not"
                         + " carried out; try again");
+                case ProposalOutcome.Fenced:
+                    throw ApiErrors.ServiceUnavailable("the write was not carried out: this server no longer leads");
                 case ProposalOutcome.Rejected rejected:
                     throw ApiErrors.TooManyRequests($"the write was not carried out: {rejected.Reason}", 1);
                 case ProposalOutcome.Unknown unknown:

@@ -24,6 +24,7 @@ public sealed class Informer
     private readonly Lock _delivery = new();
     private readonly TaskCompletionSource _synced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ImmutableArray<Action<CacheChange>> _handlers = [];
+    private ImmutableArray<Informer> _mirrors = [];
     private volatile ObjectCache _cache;
     private bool _isDelivering;
 
@@ -86,6 +87,9 @@ public sealed class Informer
     /// </summary>
     public bool KeepsNamesOnly { get; init; }
 
+    /// <summary>If set, it runs instead of the list and the watch, and calls <see cref="MirrorToAsync"/>.</summary>
+    internal Func<Informer, CancellationToken, Task>? Feed { get; init; }
+
     /// <summary>Completes when the initial list is in the cache and has been delivered to the handlers.</summary>
     public Task WhenSynced(CancellationToken cancellationToken) => _synced.Task.WaitAsync(cancellationToken);
 
@@ -144,12 +148,32 @@ public sealed class Informer
         };
         try
         {
-            await stream.RunAsync(
-                () => ListAsync(cancellationToken), _ => WatchAsync(stream, cancellationToken), cancellationToken);
+            await (Feed?.Invoke(this, cancellationToken) ?? stream.RunAsync(
+                () => ListAsync(cancellationToken), _ => WatchAsync(stream, cancellationToken), cancellationToken));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             return;
+        }
+    }
+
+    /// <summary>Gives another informer this cache as its initial list, and then each change until canceled.</summary>
+    internal async Task MirrorToAsync(Informer mirror, CancellationToken cancellationToken)
+    {
+        lock (_delivery)
+        {
+            mirror.Publish(_cache, _cache.All().Select(item => new CacheChange(null, item)));
+            mirror._synced.SetResult();
+            _mirrors = _mirrors.Add(mirror);
+        }
+
+        try
+        {
+            await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken);
+        }
+        finally
+        {
+            lock (_delivery) _mirrors = _mirrors.Remove(mirror);
         }
     }
 
@@ -246,18 +270,19 @@ public sealed class Informer
     private ResourceObject ToCached(ResourceObject item) =>
         KeepsNamesOnly ? new(Resource, item.Namespace, item.Name, item.Uid, item.ResourceVersion, default) : item;
 
-    private void Publish(ObjectCache cache, List<CacheChange> changes)
+    private void Publish(ObjectCache cache, IEnumerable<CacheChange> changes)
     {
         // The lock orders a new subscriber's replay against deliveries, so it sees each object and each change once.
         lock (_delivery)
         {
             _cache = cache;
             _isDelivering = true;
-            foreach (var change in changes)
+            foreach (var change in _handlers.IsEmpty ? [] : changes)
             {
                 foreach (var handler in _handlers) Deliver(handler, change);
             }
 
+            foreach (var mirror in _mirrors) mirror.Publish(cache, changes);
             _isDelivering = false;
         }
 

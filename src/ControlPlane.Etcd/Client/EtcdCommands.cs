@@ -16,10 +16,11 @@ internal sealed class EtcdCommands(
     // Large enough to amortize etcd's fsync, and small enough that one batch does not starve other calls.
     private const int BatchCallsMax = 64;
 
-    public async Task<ProposalOutcome> ProposeAsync(Command command) => command switch
+    /// <param name="term">If set, transactions run only while the leader key has this create revision.</param>
+    public async Task<ProposalOutcome> ProposeAsync(Command command, long? term = null) => command switch
     {
-        Transaction transaction => await ProposeAsync(transaction),
-        Batch batch => await ProposeAsync(batch),
+        Transaction transaction => await ProposeAsync(transaction, term),
+        Batch batch => await ProposeAsync(batch, term),
         GrantLease grant => await GrantAsync(grant),
         RenewLeases renew => await RenewAsync(renew),
         RevokeLease revoke => await RevokeAsync(revoke),
@@ -28,7 +29,7 @@ internal sealed class EtcdCommands(
             $"etcd handles this itself: {command.GetType().Name} applies only to the embedded store"),
     };
 
-    private async Task<ProposalOutcome> ProposeAsync(Transaction transaction)
+    private async Task<ProposalOutcome> ProposeAsync(Transaction transaction, long? term)
     {
         if (TransactionRules.Validate(transaction) is { } malformed) return new ProposalOutcome.Committed(malformed);
         if (TransactionMessage.IsTooLenient(transaction))
@@ -39,18 +40,41 @@ internal sealed class EtcdCommands(
         }
 
         var message = new TransactionMessage(layout, transaction);
+        var request = term is { } created ? Fence(message.Request, created) : message.Request;
         return await CallAsync(
-            async connection => await connection.Keys.TxnAsync(message.Request, deadline: Deadline()),
+            async connection => await connection.Keys.TxnAsync(request, deadline: Deadline()),
             async response =>
             {
+                if (term is not null)
+                {
+                    if (!response.Succeeded) return new ProposalOutcome.Fenced();
+                    response.Responses[0].ResponseTxn.Header = response.Header;
+                    response = response.Responses[0].ResponseTxn;
+                }
+
                 var result = message.Result(response);
                 if (HasChanged(result.Operations)) revisionWaiter.Expect(result.Revision);
                 return await CommitWhenMirroredAsync(result, result.Revision);
             });
     }
 
+    private TxnRequest Fence(TxnRequest request, long term) => new()
+    {
+        Compare =
+        {
+            new Protocol.Compare
+            {
+                Key = layout.Leader,
+                Target = Protocol.Compare.Types.CompareTarget.Create,
+                Result = Protocol.Compare.Types.CompareResult.Equal,
+                CreateRevision = term,
+            },
+        },
+        Success = { new RequestOp { RequestTxn = request } },
+    };
+
     /// <summary>Runs transactions on disjoint keys concurrently, and the others in order.</summary>
-    private async Task<ProposalOutcome> ProposeAsync(Batch batch)
+    private async Task<ProposalOutcome> ProposeAsync(Batch batch, long? term)
     {
         var outcomes = new ProposalOutcome[batch.Transactions.Length];
         foreach (var group in BatchPartitioner.Of(batch.Transactions))
@@ -59,7 +83,7 @@ internal sealed class EtcdCommands(
             foreach (var part in indexes.Chunk(BatchCallsMax))
             {
                 await Task.WhenAll(
-                    part.Select(async index => outcomes[index] = await ProposeAsync(batch.Transactions[index])));
+                    part.Select(async index => outcomes[index] = await ProposeAsync(batch.Transactions[index], term)));
             }
         }
 
@@ -71,11 +95,12 @@ internal sealed class EtcdCommands(
     private static ProposalOutcome Combine(ProposalOutcome[] outcomes)
     {
         if (outcomes.FirstOrDefault(outcome => outcome is ProposalOutcome.Unknown) is { } unknown) return unknown;
-        if (outcomes.Length > 0 && outcomes.All(outcome => outcome is ProposalOutcome.NotLeader)) return outcomes[0];
-        if (outcomes.Any(outcome => outcome is ProposalOutcome.NotLeader))
+        var skippedCount = outcomes.Count(outcome => outcome is ProposalOutcome.NotLeader or ProposalOutcome.Fenced);
+        if (outcomes.Length > 0 && skippedCount == outcomes.Length) return outcomes[0];
+        if (skippedCount > 0)
         {
             return new ProposalOutcome.Unknown(
-                "etcd became unreachable in the middle of a batch; it was partially applied");
+                "etcd or the leadership was lost in the middle of a batch; it was partially applied");
         }
 
         return new ProposalOutcome.Committed(new BatchResult([.. outcomes.Select(outcome => outcome switch

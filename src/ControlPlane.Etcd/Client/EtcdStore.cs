@@ -117,6 +117,14 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
         return await _proposals.ProposeAsync(command).WaitAsync(cancellationToken);
     }
 
+    public async Task<ProposalOutcome> ProposeInTermAsync(
+        Command command, long term, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        if (!Leadership.IsLeader) return new ProposalOutcome.Fenced();
+        return await _proposals.ProposeAsync(command, term).WaitAsync(cancellationToken);
+    }
+
     public async ValueTask WaitForChangeAsync(Revision after, CancellationToken cancellationToken) =>
         await _mirror.View.WaitAsync(view => view.Revision > after, cancellationToken);
 

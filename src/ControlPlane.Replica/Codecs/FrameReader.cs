@@ -1,6 +1,6 @@
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>A buffered reader of frames. Not thread-safe.</summary>
+/// <summary>A buffered, blocking reader of frames. Not thread-safe.</summary>
 internal sealed class FrameReader(Stream stream)
 {
     private readonly byte[] _buffer = new byte[64 << 10];
@@ -11,13 +11,13 @@ internal sealed class FrameReader(Stream stream)
     /// Reads the next payload, or returns null if the stream ends at a frame boundary. The caller owns the array.
     /// </summary>
     /// <exception cref="InvalidDataException">The frame is truncated or corrupt.</exception>
-    public async ValueTask<byte[]?> ReadAsync(CancellationToken cancellationToken)
+    public byte[]? Read()
     {
         while (_end - _start < Frame.HeaderSizeBytes)
         {
             _buffer.AsSpan(_start, _end - _start).CopyTo(_buffer);
             (_start, _end) = (0, _end - _start);
-            var read = await stream.ReadAsync(_buffer.AsMemory(_end), cancellationToken);
+            var read = stream.Read(_buffer.AsSpan(_end));
             if (read == 0) return _end == 0 ? null : throw new InvalidDataException("the stream ends within a frame");
             _end += read;
         }
@@ -29,10 +29,8 @@ internal sealed class FrameReader(Stream stream)
         _buffer.AsSpan(_start + Frame.HeaderSizeBytes, here).CopyTo(payload);
         _start += Frame.HeaderSizeBytes + here;
         // Read the rest of a large frame directly into the payload, bypassing the buffer.
-        if (here < payload.Length
-            && await stream.ReadAtLeastAsync(
-                payload.AsMemory(here), payload.Length - here, throwOnEndOfStream: false,
-                cancellationToken) < payload.Length - here)
+        var rest = payload.AsSpan(here);
+        if (stream.ReadAtLeast(rest, rest.Length, throwOnEndOfStream: false) < rest.Length)
         {
             throw new InvalidDataException("the stream ends within a frame");
         }

@@ -15,6 +15,9 @@ internal sealed class PendingProposal(
 
     public long DeadlineTick { get; } = deadlineTick;
 
+    /// <summary>The only term in which this member may append the proposal, or null if any leader may.</summary>
+    public Term? Term { get; init; }
+
     /// <summary>True if the proposal may be in a log, so that it can no longer be reported as failed.</summary>
     public bool MayBeInLog { get; set; }
 
@@ -62,9 +65,23 @@ internal sealed class PendingProposals(MemberId self, ulong incarnation, Replica
         }
     }
 
-    public PendingProposal Add(ReadOnlyMemory<byte> command, Action<ProposalOutcome> complete, long nowTick)
+    /// <summary>Returns why a command of this size cannot be added, or null if it can.</summary>
+    public string? FindExceededLimit(int sizeBytes)
     {
-        var proposal = new PendingProposal(_next++, command, complete, nowTick + options.RequestTicks);
+        if (sizeBytes > options.CommandSizeBytesMax)
+        {
+            return $"the command has {sizeBytes} bytes; the limit is {options.CommandSizeBytesMax}";
+        }
+
+        if (Count >= options.PendingProposalsMax) return $"{Count} writes are waiting to be committed; retry later";
+        return SizeBytes + sizeBytes > options.PendingProposalBytesMax
+            ? $"{SizeBytes} bytes of writes are waiting to be committed; retry later"
+            : null;
+    }
+
+    public PendingProposal Add(ReadOnlyMemory<byte> command, Action<ProposalOutcome> complete, long nowTick, Term? term)
+    {
+        var proposal = new PendingProposal(_next++, command, complete, nowTick + options.RequestTicks) { Term = term };
         _pending.Add(proposal.Sequence, proposal);
         SizeBytes += command.Length;
         return proposal;

@@ -143,8 +143,8 @@ internal sealed class ReplicaCore
             case ReplicaInput.FromPeer(var message):
                 Receive(message);
                 break;
-            case ReplicaInput.Propose(var command, var complete):
-                Propose(command, complete);
+            case ReplicaInput.Propose(var command, var complete, var term):
+                Propose(command, complete, term);
                 break;
             case ReplicaInput.FlushProposals:
                 _isFlushDue = _toSubmit.Count > 0;
@@ -225,29 +225,11 @@ internal sealed class ReplicaCore
         ? new ProposalOutcome.Unknown("no quorum confirmed the write in time; read before retrying")
         : new ProposalOutcome.NotLeader(ToMember(_node.Leader));
 
-    private void Propose(ReadOnlyMemory<byte> command, Action<ProposalOutcome> complete)
+    private void Propose(ReadOnlyMemory<byte> command, Action<ProposalOutcome> complete, Term? term = null)
     {
-        if (command.Length > _options.CommandSizeBytesMax)
+        if (_proposals.FindExceededLimit(command.Length) is { } exceeded)
         {
-            complete(
-                new ProposalOutcome.Rejected(
-                    $"the command has {command.Length} bytes; the limit is {_options.CommandSizeBytesMax}"));
-            return;
-        }
-
-        if (_proposals.Count >= _options.PendingProposalsMax)
-        {
-            complete(
-                new ProposalOutcome.Rejected(
-                    $"{_proposals.Count} writes are waiting to be committed; retry later"));
-            return;
-        }
-
-        if (_proposals.SizeBytes + command.Length > _options.PendingProposalBytesMax)
-        {
-            complete(
-                new ProposalOutcome.Rejected(
-                    $"{_proposals.SizeBytes} bytes of writes are waiting to be committed; retry later"));
+            complete(new ProposalOutcome.Rejected(exceeded));
             return;
         }
 
@@ -257,7 +239,7 @@ internal sealed class ReplicaCore
             return;
         }
 
-        Enqueue(_proposals.Add(command, complete, _nowTick));
+        Enqueue(_proposals.Add(command, complete, _nowTick, term));
     }
 
     private void Receive(PeerMessage message)
@@ -376,6 +358,14 @@ internal sealed class ReplicaCore
         {
             proposal.IsQueued = false;
             if (!_proposals.IsPending(proposal)) continue;
+            if (proposal.Term is { } term && (leader != _node.Self || term != _node.Term))
+            {
+                _proposals.Remove(proposal);
+                var outcome = proposal.MayBeInLog ? TimeoutOutcome(proposal) : new ProposalOutcome.Fenced();
+                _outcomes.Add((proposal, outcome));
+                continue;
+            }
+
             if (batch.Count > 0 && sizeBytes + proposal.Command.Length > EntrySizeBytesMax)
             {
                 FlushProposals(leader, batch);

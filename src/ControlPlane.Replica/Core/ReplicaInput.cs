@@ -21,7 +21,9 @@ internal abstract record ReplicaInput
 
     /// <param name="Command">The encoded command.</param>
     /// <param name="Complete">Called once, on the replica loop. Must not block.</param>
-    public sealed record Propose(ReadOnlyMemory<byte> Command, Action<ProposalOutcome> Complete) : ReplicaInput;
+    /// <param name="Term">If set, only this member may append the command, and only in this term.</param>
+    public sealed record Propose(ReadOnlyMemory<byte> Command, Action<ProposalOutcome> Complete, Term? Term = null)
+        : ReplicaInput;
 
     /// <summary>Flushes the proposals that were deferred.</summary>
     public sealed record FlushProposals : ReplicaInput

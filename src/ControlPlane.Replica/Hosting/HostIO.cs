@@ -121,9 +121,8 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
         });
     }
 
-    // Use a dedicated thread. Saving takes seconds, and must not starve the thread pool that runs the Raft ticks.
-    public void SaveSnapshot(ReplicaImage image) => InBackground(() => Task.Factory.StartNew(
-        () => Save(image), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
+    public void SaveSnapshot(ReplicaImage image) =>
+        InBackground(() => DedicatedThread.RunAsync("raft-snapshot", () => Save(image)));
 
     private void Save(ReplicaImage image)
     {

@@ -5,8 +5,11 @@ namespace ControlPlane.Replica.Hosting;
 /// <summary>
 /// Runs the leader-only components (controllers and scheduler) while this server is the leader. Terms never overlap.
 /// </summary>
-public sealed class LeaderRunner(IReplicatedStore store, Func<CancellationToken, Task> work, ILogger logger)
+/// <param name="work">Gets the term, once this server has applied all writes of earlier terms.</param>
+public sealed class LeaderRunner(IReplicatedStore store, Func<long, CancellationToken, Task> work, ILogger logger)
 {
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+
     /// <summary>Runs until canceled, and completes after the leader's tasks have stopped.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -34,7 +37,7 @@ public sealed class LeaderRunner(IReplicatedStore store, Func<CancellationToken,
     {
         using var term = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         logger.LogInformation("leading in term {Term}", leadership.Term);
-        var tasks = work(term.Token);
+        var tasks = WorkAsync(leadership.Term, term.Token);
         try
         {
             for (var seen = leadership; seen.IsLeader && seen.Term == leadership.Term;)
@@ -52,6 +55,25 @@ public sealed class LeaderRunner(IReplicatedStore store, Func<CancellationToken,
         }
 
         logger.LogInformation("no longer leading in term {Term}", leadership.Term);
+    }
+
+    private async Task WorkAsync(long term, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                await store.ReadAsync(cancellationToken);
+                break;
+            }
+            catch (StoreUnavailableException)
+            {
+                // Unless the quorum returns, the term ends.
+                await Task.Delay(RetryDelay, cancellationToken);
+            }
+        }
+
+        await work(term, cancellationToken);
     }
 
     private static async Task WaitForStopAsync(Task tasks)

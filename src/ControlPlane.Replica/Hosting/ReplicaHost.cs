@@ -49,6 +49,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     private readonly MemberOperations _operations;
     private readonly TaskCompletionSource<string> _expelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _firstConnections;
+    private readonly LoopThread _loopThread;
     private readonly Task _loop;
     private readonly Task _ticking;
     private volatile string? _diskFull;
@@ -103,8 +104,9 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         // A new disk may belong to a wiped member. Contact the peers first, so that any that know its old disk ID
         // reject it before it can vote.
         _firstConnections = identity.IsNew ? _io.WaitForFirstConnectionsAsync() : Task.CompletedTask;
+        _loopThread = new();
         _loop = Task.Run(RunLoopAsync);
-        _ticking = Task.Run(TickAsync);
+        _ticking = DedicatedThread.RunAsync("raft-tick", Tick);
         // A sole voter need not wait for an election timeout.
         IsSoleVoter = node.Configuration.IsSoleVoter(self);
         if (IsSoleVoter) Post(new ReplicaInput.Campaign());
@@ -194,18 +196,11 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
                 "no quorum confirmed the leader in time; retry when the members can reach each other");
     }
 
-    public async Task<ProposalOutcome> ProposeAsync(Command command, CancellationToken cancellationToken)
-    {
-        if (_diskFull is { } full) return new ProposalOutcome.Rejected($"this member's disk is full: {full}");
-        var completion = new TaskCompletionSource<ProposalOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (!await TryPostAsync(new ReplicaInput.Propose(CommandCodec.Encode(command), completion.SetResult),
-            cancellationToken))
-        {
-            return new ProposalOutcome.NotLeader(null);
-        }
+    public Task<ProposalOutcome> ProposeAsync(Command command, CancellationToken cancellationToken) =>
+        ProposeAsync(command, null, cancellationToken);
 
-        return await completion.Task.WaitAsync(cancellationToken);
-    }
+    public Task<ProposalOutcome> ProposeInTermAsync(Command command, long term, CancellationToken cancellationToken) =>
+        ProposeAsync(command, new Term((ulong)term), cancellationToken);
 
     public async ValueTask WaitForChangeAsync(Revision after, CancellationToken cancellationToken) =>
         await _io.View.WaitAsync(view => view.Revision > after, cancellationToken);
@@ -266,13 +261,29 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         await _stopping.CancelAsync();
         _inputs.Writer.TryComplete();
         await _ticking;
+        // The loop can end on a borrowed thread, which the rest must not block.
         await _loop;
+        await Task.Yield();
+        await _loopThread.DisposeAsync();
         if (_listener is not null) await _listener.DisposeAsync();
         await _io.DisposeAsync();
         _disk.Dispose();
         _storage.Dispose();
         _lock.Dispose();
         _stopping.Dispose();
+    }
+
+    private async Task<ProposalOutcome> ProposeAsync(Command command, Term? term, CancellationToken cancellationToken)
+    {
+        if (_diskFull is { } full) return new ProposalOutcome.Rejected($"this member's disk is full: {full}");
+        var completion = new TaskCompletionSource<ProposalOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
+        if (!await TryPostAsync(new ReplicaInput.Propose(CommandCodec.Encode(command), completion.SetResult, term),
+            cancellationToken))
+        {
+            return new ProposalOutcome.NotLeader(null);
+        }
+
+        return await completion.Task.WaitAsync(cancellationToken);
     }
 
     private async Task TransferLeadershipOnStopAsync()
@@ -433,7 +444,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
                 }
 
                 batch.Clear();
-                if (isBorrowedThread && _inputs.Reader.TryPeek(out _)) await Task.Yield();
+                if (isBorrowedThread && _inputs.Reader.TryPeek(out _)) await _loopThread;
             }
         }
         catch (Exception exception)
@@ -463,23 +474,16 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         }
     }
 
-    private async Task TickAsync()
+    private void Tick()
     {
-        using var timer = new PeriodicTimer(_options.Tick, _options.TimeProvider);
-        try
+        // Wait for multiples of the interval, so that late wake-ups do not add up.
+        var (time, interval) = (_options.TimeProvider, _options.Tick.TotalMilliseconds);
+        var started = time.GetTimestamp();
+        while (!_stopping.Token.WaitHandle.WaitOne(
+            (int)Math.Ceiling(interval - (time.GetElapsedTime(started).TotalMilliseconds % interval))))
         {
-            while (await timer.WaitForNextTickAsync(_stopping.Token))
-            {
-                // Queue at most one tick, so that a lagging loop does not mistake old ticks for elapsed time.
-                if (Interlocked.Exchange(ref _isTickQueued, 1) == 0)
-                {
-                    await _inputs.Writer.WriteAsync(ReplicaInput.Tick.One, _stopping.Token);
-                }
-            }
-        }
-        catch (Exception end) when (end is OperationCanceledException or ChannelClosedException)
-        {
-            return;
+            // Queue at most one tick, so that a lagging loop does not mistake old ticks for elapsed time.
+            if (Interlocked.Exchange(ref _isTickQueued, 1) == 0) Post(ReplicaInput.Tick.One);
         }
     }
 
@@ -497,8 +501,13 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
             return;
         }
 
-        var frames = new FrameReader(stream);
-        while (await frames.ReadAsync(cancellationToken) is { } payload)
+        await using var interrupt = cancellationToken.Register(() => PeerStream.ShutDown(stream));
+        await DedicatedThread.RunAsync("raft-receive", () => Receive(new FrameReader(stream), hello));
+    }
+
+    private void Receive(FrameReader frames, Hello hello)
+    {
+        while (frames.Read() is { } payload)
         {
             var message = PeerCodec.Decode(payload);
             if (message.From != hello.From || message.To != _core.Node.Self
@@ -510,18 +519,16 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
 
             // Disconnect a member that was removed while connected. It learns of the removal when it reconnects.
             if (_allowList.Committed.Removed.Contains(hello.From)) return;
-            if (!await TryPostAsync(new ReplicaInput.FromPeer(message), cancellationToken)) return;
+            if (!TryPost(new ReplicaInput.FromPeer(message))) return;
         }
     }
 
     /// <summary>Enqueues an input that must not be dropped. Blocks if the queue is full.</summary>
-    private void Post(ReplicaInput input)
-    {
-        if (_inputs.Writer.TryWrite(input)) return;
-        var waiting = _inputs.Writer.WriteAsync(input).AsTask();
-        // A closed channel means that the member is stopping, so the input is no longer needed.
-        waiting.ContinueWith(static ended => _ = ended.Exception, TaskScheduler.Default).Wait();
-    }
+    private void Post(ReplicaInput input) => TryPost(input);
+
+    /// <returns>False if the member is stopping, so that the input is no longer needed.</returns>
+    private bool TryPost(ReplicaInput input) => _inputs.Writer.TryWrite(input)
+        || TryPostAsync(input, CancellationToken.None).AsTask().GetAwaiter().GetResult();
 
     private async ValueTask<bool> TryPostAsync(ReplicaInput input, CancellationToken cancellationToken)
     {

@@ -25,6 +25,7 @@ internal sealed class PeerLink : IAsyncDisposable
     private readonly Channel<PeerMessage> _queue = Channel.CreateBounded<PeerMessage>(
         new BoundedChannelOptions(QueueCountMax) { SingleReader = true, SingleWriter = true });
 
+    private readonly ManualResetEventSlim _queued = new(false, spinCount: 0);
     private readonly CancellationTokenSource _stopping = new();
     private readonly PeerConnector _connector;
     private readonly ReplicaId _peer;
@@ -57,6 +58,7 @@ internal sealed class PeerLink : IAsyncDisposable
     {
         _wasIdle = false;
         if (_isConnected && !_queue.Writer.TryWrite(message)) _lost();
+        _queued.Set();
     }
 
     /// <summary>Completes when the first connection attempt has succeeded, been rejected or timed out.</summary>
@@ -74,6 +76,7 @@ internal sealed class PeerLink : IAsyncDisposable
         await _stopping.CancelAsync();
         await _running;
         _stopping.Dispose();
+        _queued.Dispose();
     }
 
     private async Task RunAsync()
@@ -129,28 +132,40 @@ internal sealed class PeerLink : IAsyncDisposable
 
     private async Task SendAsync(Stream stream)
     {
-        var buffer = new FrameBuffer(BufferSizeBytes);
         using var broken = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         // The peer never writes to this connection, so a read detects its close as early as possible.
         var closing = WaitForCloseAsync(stream, broken);
         try
         {
-            while (await _queue.Reader.WaitToReadAsync(broken.Token))
+            await using var interrupt = broken.Token.Register(() =>
             {
-                while (buffer.Count < BatchSizeBytes && _queue.Reader.TryRead(out var message))
-                {
-                    PeerCodec.Encode(buffer, message);
-                }
-
-                await stream.WriteAsync(buffer.Written, broken.Token);
-                await stream.FlushAsync(broken.Token);
-                buffer.Clear();
-            }
+                PeerStream.ShutDown(stream);
+                _queued.Set();
+            });
+            await DedicatedThread.RunAsync("raft-send", () => Send(stream, broken.Token));
         }
         finally
         {
             await broken.CancelAsync();
             await closing;
+        }
+    }
+
+    private void Send(Stream stream, CancellationToken broken)
+    {
+        var buffer = new FrameBuffer(BufferSizeBytes);
+        while (true)
+        {
+            _queued.Reset();
+            broken.ThrowIfCancellationRequested();
+            while (buffer.Count < BatchSizeBytes && _queue.Reader.TryRead(out var message))
+            {
+                PeerCodec.Encode(buffer, message);
+            }
+
+            if (buffer.Count == 0) _queued.Wait(CancellationToken.None);
+            else stream.Write(buffer.Written.Span);
+            buffer.Clear();
         }
     }
 

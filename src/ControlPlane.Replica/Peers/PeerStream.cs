@@ -16,7 +16,7 @@ internal sealed class PeerStream(Socket socket) : SslStream(new NetworkStream(so
     {
         var isRejected = trust.RejectionOf((X509Certificate2)RemoteCertificate!);
         if (isRejected()) throw new AuthenticationException("the peer's certificate was revoked");
-        _watcher = trust.Watch(isRejected, ShutDown);
+        _watcher = trust.Watch(isRejected, () => ShutDown(this));
     }
 
     public override ValueTask DisposeAsync()
@@ -31,11 +31,12 @@ internal sealed class PeerStream(Socket socket) : SslStream(new NetworkStream(so
         base.Dispose(disposing);
     }
 
-    private void ShutDown()
+    /// <summary>Ends a peer connection, with or without TLS, and so interrupts its blocking calls.</summary>
+    public static void ShutDown(Stream stream)
     {
         try
         {
-            socket.Shutdown(SocketShutdown.Both);
+            ((NetworkStream)(stream is PeerStream tls ? tls.InnerStream : stream)).Socket.Shutdown(SocketShutdown.Both);
         }
         catch (Exception closed) when (closed is SocketException or ObjectDisposedException)
         {

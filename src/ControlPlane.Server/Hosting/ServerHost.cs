@@ -57,12 +57,13 @@ internal sealed class ServerHost : IAsyncDisposable
         {
             var sources = new BackupSources(
                 member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync, api.Images!.TryRepairAsync);
-            others.Add(_ =>
-                new BackupScheduler(backups, sources, member.State.Cluster, api.Client, TimeProvider.System, log));
+            others.Add(context =>
+                new BackupScheduler(backups, sources, member.State.Cluster, context.Client, TimeProvider.System, log));
         }
 
-        var controllers = new ControllerRuntime(
-            api.Client,
+        var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));
+        Task LeadAsync(long term, CancellationToken ended) => new ControllerRuntime(
+            api.Client.InTerm(term),
             new ControllerOptions
             {
                 CaCertificate = () => identity.AuthorityPem,
@@ -72,13 +73,22 @@ internal sealed class ServerHost : IAsyncDisposable
                 SignCertificate = identity.SignRequest,
             },
             logger: log.For("controllers"),
-            others: [.. others]);
+            others: [.. others])
+        {
+            Caches = caches,
+            LatestRevision = () => api.Revision,
+        }.RunAsync(ended);
         _tasks = new(log, TimeProvider.System);
         _tasks.Run("idle-gc", IdleGc.RunAsync);
         _tasks.Run("heap-gc", stopping => HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, stopping));
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
-        _tasks.RunCritical("leader", new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync);
+        _tasks.RunCritical("leader", new LeaderRunner(opened.Store, LeadAsync, log).RunAsync);
+        _tasks.Run("standby", async stopping =>
+        {
+            await api.Ready.WaitAsync(stopping);
+            await WarmStandby.RunAsync(caches, TimeProvider.System, log.For("controllers"), stopping);
+        });
         new CertificateRenewal(identity, TimeProvider.System, log).Start(_tasks);
         new KeySync(settings.Name, identity, opened.Store).Start(_tasks);
     }

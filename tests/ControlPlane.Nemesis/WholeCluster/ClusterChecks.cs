@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client.Http;
 
 namespace ControlPlane.Nemesis.WholeCluster;
 
@@ -29,6 +30,22 @@ internal sealed class ClusterChecks(IReadOnlyList<IResourceClient> servers, stri
         {
             var ready = (await ListAsync<Node>(server)).Count(node => node.IsReady);
             if (ready != count) return $"{ready} of {count} nodes are ready";
+        }
+
+        return null;
+    }
+
+    /// <summary>A follower's writes would be fenced, so only its metrics show that it runs controllers.</summary>
+    public static async Task<string?> FollowersAsync(IEnumerable<HttpResourceClient> servers)
+    {
+        foreach (var (index, server) in servers.Index())
+        {
+            var page = await ClusterWorkload.TryAsync(
+                token => server.Connection.FetchAsync(HttpMethod.Get, "/metrics", cancellationToken: token));
+            if (page is null) return $"s{index} serves no metrics";
+            var leads = page.AsSpan().IndexOf("_is_leader 1\n"u8) >= 0;
+            if (leads == page.AsSpan().IndexOf("\nworkqueue_depth{"u8) >= 0) continue;
+            return leads ? $"s{index} leads without controllers" : $"s{index} runs controllers as a follower";
         }
 
         return null;

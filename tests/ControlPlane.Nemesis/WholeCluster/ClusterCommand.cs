@@ -41,6 +41,7 @@ internal static class ClusterCommand
         try
         {
             await UntilAsync(() => checks.NodesAsync(AgentCount));
+            await UntilAsync(() => ClusterChecks.FollowersAsync(servers));
             await power.CreateWorkloadsAsync();
             await UntilAsync(() => Task.FromResult(
                 power.Agents.All(agent => pods.HasCalled(ClusterTarget.NameOf(layout, agent)))
@@ -57,6 +58,7 @@ internal static class ClusterCommand
             await UntilAsync(() => checks.SchedulesAsync(end));
             await UntilAsync(async () => await workload.TrySuspendAsync() ? null : "writes fail");
             await UntilAsync(async () => await checks.NodesAsync(AgentCount) ?? await checks.WorkloadsAsync());
+            await UntilAsync(() => ClusterChecks.FollowersAsync(servers));
             group.Log("converged");
             group.Log(await checks.RequireWritesAsync(workload));
             group.Log(await checks.RequireOneJobPerSlotAsync());

@@ -54,7 +54,7 @@ internal sealed partial class ClusterStage : IScenarioTarget
 
     // Maps names with a generated suffix to the same names with a number.
     private readonly Dictionary<string, string> _numbered = [];
-    private Leader? _leader;
+    private SimulatedServer? _leader;
     private Exception? _bug;
     private Revision _read;
     private TimeSpan _lastWrite;
@@ -160,8 +160,9 @@ internal sealed partial class ClusterStage : IScenarioTarget
         return Task.CompletedTask;
     }
 
-    private Leader Lead(int latencyMillisecondsMax = 2) => new(_api, _time, _random, _nodeLoss,
-        new LineLogger(static _ => { }, met => _bug ??= BugIn(met)), latencyMillisecondsMax);
+    private SimulatedServer Lead(int latencyMillisecondsMax = 2) => new SimulatedServer(
+        _api, _store, _time, _random, _nodeLoss,
+        new LineLogger(static _ => { }, met => _bug ??= BugIn(met)), latencyMillisecondsMax).Elect();
 
     private static TimeSpan SecondsOf(string text) =>
         TimeSpan.FromSeconds(double.Parse(text, CultureInfo.InvariantCulture));

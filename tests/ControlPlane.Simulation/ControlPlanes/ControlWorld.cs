@@ -50,7 +50,7 @@ internal sealed class ControlWorld
     private readonly Queue<string> _log = new();
     private readonly bool _keepsLog;
     private readonly SilenceFaults? _silence;
-    private Leader? _leader;
+    private SimulatedServer? _leader, _follower;
     private Task _prepared = Task.CompletedTask;
     private Task _worked = Task.CompletedTask;
     private Task _framework = Task.CompletedTask;
@@ -105,6 +105,7 @@ internal sealed class ControlWorld
         }
 
         if (_bug is not null) throw _bug;
+        Guarantee.That(_follower?.HasWrittenAsFollower != true, this, static _ => "a follower tries to write");
         var progressCount = _ledger.Workflows.ProgressCount;
         _ledger.Read(_store.Latest);
         foreach (var task in (Task[])[_prepared, _worked, _framework, _faults, _crash, _pipeline.Feeds.Completion])
@@ -207,10 +208,19 @@ internal sealed class ControlWorld
 
     private void Lead()
     {
-        _leader = new Leader(_api, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError),
-            servesMesos: Plan.HasFramework, pings: _silence?.OfLeader);
-        Degrade(_leader.Line);
+        _leader = (_follower ?? StartServer()).Elect();
+        // Without a follower, the next leader starts cold, as after a restart of all servers.
+        _follower = _random.NextBool(0.75) ? StartServer() : null;
         Log("another server leads");
+    }
+
+    private SimulatedServer StartServer()
+    {
+        var server = new SimulatedServer(
+            _api, _store, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError),
+            servesMesos: Plan.HasFramework, pings: _silence?.OfLeader);
+        Degrade(server.Line);
+        return server;
     }
 
     // Faults interrupt watches constantly, and those messages would flood the log.
@@ -244,6 +254,7 @@ internal sealed class ControlWorld
         }
 
         Heal(_leader!.Line);
+        _follower?.Crash();
         Log("faults stop");
     }
 
@@ -259,6 +270,13 @@ internal sealed class ControlWorld
         switch (_random.Below(Plan.HasClockJumps ? 8 : 7))
         {
             case 0 or 1:
+                // The next leader's caches are then stale.
+                if (_follower is not null && _random.NextBool(0.5))
+                {
+                    StallCaches(_follower.Line, Pod.Resource.Kind, 20_000);
+                    await PauseAsync(TimeSpan.FromSeconds(5));
+                }
+
                 Log("the leader crashes");
                 _leader!.Crash();
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 5_000)));
@@ -268,7 +286,8 @@ internal sealed class ControlWorld
                 // The old leader learns late that it was deposed.
                 Log("the leader is deposed");
                 var deposed = _leader!;
-                _ledger.HasTwoLeaders = true;
+                deposed.IsFenced = _random.NextBool(0.5);
+                _ledger.HasTwoLeaders = !deposed.IsFenced;
                 Lead();
                 // The old leader keeps writing, and the new one sees some of those writes late.
                 var late = _random.Pick<GroupVersionKind?>([null, Job.Resource.Kind, Pod.Resource.Kind]);
@@ -315,7 +334,7 @@ internal sealed class ControlWorld
     {
         var stall = TimeSpan.FromMilliseconds(_random.Between(1, millisecondsMax));
         var which = kind is { } one ? $" of {one.Kind}s" : "";
-        Log($"the leader's caches{which} stall for {stall.TotalSeconds:F1} s");
+        Log($"a server's caches{which} stall for {stall.TotalSeconds:F1} s");
         (line.StalledKind, line.StalledUntil) = (kind, _time.Elapsed + stall);
     }
 

@@ -39,6 +39,9 @@ internal sealed class FaultyApiClient(IResourceClient api, SimulatedTime time, S
     /// <summary>True if the process has crashed, so that none of its calls reaches the API.</summary>
     public bool IsDead { get; set; }
 
+    /// <summary>Returns the client for a write, if it differs from the one for reads.</summary>
+    public Func<IResourceClient>? Writer { get; init; }
+
     public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
         CallAsync(() => api.GetAsync(key, cancellationToken), cancellationToken);
 
@@ -75,30 +78,33 @@ internal sealed class FaultyApiClient(IResourceClient api, SimulatedTime time, S
     public Task<ResourceObject> CreateAsync(
         ResourceDescriptor resource, string? @namespace, ReadOnlyMemory<byte> json, WriteQuery query,
         CancellationToken cancellationToken) =>
-        CallAsync(() => api.CreateAsync(resource, @namespace, json, query, cancellationToken), cancellationToken);
+        WriteAsync(to => to.CreateAsync(resource, @namespace, json, query, cancellationToken), cancellationToken);
 
     public Task<ResourceObject> UpdateAsync(
         ResourceKey key, string? subresource, ReadOnlyMemory<byte> json, WriteQuery query,
         CancellationToken cancellationToken) =>
-        CallAsync(() => api.UpdateAsync(key, subresource, json, query, cancellationToken), cancellationToken);
+        WriteAsync(to => to.UpdateAsync(key, subresource, json, query, cancellationToken), cancellationToken);
 
     public Task<ResourceObject> PatchAsync(
         ResourceKey key, string? subresource, PatchKind kind, ReadOnlyMemory<byte> patch, WriteQuery query,
         CancellationToken cancellationToken) =>
-        CallAsync(() => api.PatchAsync(key, subresource, kind, patch, query, cancellationToken), cancellationToken);
+        WriteAsync(to => to.PatchAsync(key, subresource, kind, patch, query, cancellationToken), cancellationToken);
 
     public Task<ResourceObject> DeleteAsync(ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) =>
-        CallAsync(() => api.DeleteAsync(key, query, cancellationToken), cancellationToken);
+        WriteAsync(to => to.DeleteAsync(key, query, cancellationToken), cancellationToken);
 
     public Task<ResourceObject> RespondToOfferAsync(
         ResourceKey offer, OfferResponse response, WriteQuery query, CancellationToken cancellationToken) =>
-        CallAsync(() => api.RespondToOfferAsync(offer, response, query, cancellationToken), cancellationToken);
+        WriteAsync(to => to.RespondToOfferAsync(offer, response, query, cancellationToken), cancellationToken);
 
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
-        CallAsync(() => api.BindAsync(bindings, cancellationToken), cancellationToken);
+        WriteAsync(to => to.BindAsync(bindings, cancellationToken), cancellationToken);
 
     private static ApiException Lost() => ApiErrors.Timeout("the outcome is unknown: there was no response");
+
+    private Task<T> WriteAsync<T>(Func<IResourceClient, Task<T>> call, CancellationToken cancellationToken) =>
+        CallAsync(() => call(Writer?.Invoke() ?? api), cancellationToken);
 
     private async Task<T> CallAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {

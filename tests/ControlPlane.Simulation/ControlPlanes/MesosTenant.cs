@@ -11,7 +11,7 @@ namespace ControlPlane.Simulation.ControlPlanes;
 /// as never started.
 /// </summary>
 internal sealed class MesosTenant(
-    Func<Leader> currentLeader, SimulatedTime time, SeededRandom random, Action<string> log)
+    Func<SimulatedServer> currentLeader, SimulatedTime time, SeededRandom random, Action<string> log)
 {
     private readonly List<string> _unlaunched = [];
     private readonly List<string> _unfinished = [];
@@ -39,9 +39,9 @@ internal sealed class MesosTenant(
     }
 
     /// <returns>Whether the framework was torn down.</returns>
-    private async Task<bool> FollowAsync(Leader leader, Func<bool> hasWork)
+    private async Task<bool> FollowAsync(SimulatedServer leader, Func<bool> hasWork)
     {
-        var (master, stop) = (leader.Mesos!, leader.Mesos!.Ended);
+        if (leader.Mesos is not { Ended: var stop } master) return false;
         var user = new MesosPrincipal("system:serviceaccount:batch:mesos", leader.Line, (_, _, _) => true);
         var session = await master.SubscribeAsync(
             user, new() { Subscribe = new() { FrameworkInfo = new() { Id = _id, FailoverTimeout = 600 } } }, stop);

@@ -41,7 +41,8 @@ internal sealed record Mutant(
     /// <summary>
     /// The command that searches for the bug. The store is simulated separately from the layers above it.
     /// </summary>
-    public string Command => StoreProjects.Contains(Project) ? "seeds" : "controlplane";
+    public string Command =>
+        StoreProjects.Contains(Project) && Path.GetFileName(SourcePath) != "LeaderRunner.cs" ? "seeds" : "controlplane";
 
     public static IReadOnlyList<Mutant> All(string root) =>
     [

@@ -37,6 +37,9 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
     /// <summary>The kinds for which a bookmark was requested.</summary>
     public Channel<ResourceDescriptor> BookmarkRequests { get; } = Channel.CreateUnbounded<ResourceDescriptor>();
 
+    /// <summary>The kind of each list so far.</summary>
+    public ConcurrentQueue<GroupVersionKind> ListedKinds { get; } = [];
+
     /// <summary>The writes attempted so far, such as <c>create pods/ns/a</c>.</summary>
     public IReadOnlyList<string> AttemptedWrites => [.. _writes];
 
@@ -55,8 +58,11 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
         CallAsync(() => api.GetAsync(key, cancellationToken));
 
     public Task<ResourceList> ListAsync(
-        ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) =>
-        CallAsync(() => api.ListAsync(resource, query, cancellationToken));
+        ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) => CallAsync(() =>
+    {
+        ListedKinds.Enqueue(resource.Kind);
+        return api.ListAsync(resource, query, cancellationToken);
+    });
 
     public async IAsyncEnumerable<WatchEvent> WatchAsync(
         ResourceDescriptor resource, ListQuery query, long afterRevision,

@@ -76,6 +76,10 @@ internal sealed class TestApi : FaultInjectingClient
     /// <summary>Returns a client that is authorized and admitted as another user.</summary>
     public IResourceClient For(Caller caller) => _api.For(caller);
 
+    /// <summary>Starts the next term, and returns its client.</summary>
+    public IResourceClient Elect() =>
+        _api.InTerm((_store.Leadership = _store.Leadership with { Term = _store.Leadership.Term + 1 }).Term);
+
     public int VersionFloor { set => _store.VersionFloor = value; }
 
     public long Revision => _store.Latest.Revision.Value;

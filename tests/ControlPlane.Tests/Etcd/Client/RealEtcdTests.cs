@@ -52,6 +52,26 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Etcd_rejects_the_writes_of_an_ended_term()
+    {
+        var put = new Transaction([], [new Operation.Put("k"u8.ToArray(), default, LeaseId.None)], []);
+        await using var first = await OpenAsync("s1");
+        var ended = (await LeadershipAsync(first, leadership => leadership.IsLeader)).Term;
+        await first.DisposeAsync();
+        await using var store = await OpenAsync("s1");
+        var term = (await LeadershipAsync(store, leadership => leadership.IsLeader)).Term;
+        foreach (var command in (Command[])[put, new Batch([put, put])])
+        {
+            Assert.IsType<ProposalOutcome.Fenced>(
+                await store.ProposeInTermAsync(command, ended, CancellationToken.None));
+            Assert.IsType<ProposalOutcome.Committed>(
+                await store.ProposeInTermAsync(command, term, CancellationToken.None));
+        }
+
+        Assert.Equal(3, store.Latest.Get("k"u8)!.Version);
+    }
+
+    [Fact]
     public async Task A_leader_steps_down_while_etcd_is_unresponsive_and_leads_again_afterward()
     {
         await using var store = await OpenAsync("s1");

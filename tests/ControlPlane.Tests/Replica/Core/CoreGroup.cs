@@ -42,6 +42,9 @@ internal sealed class CoreGroup
 
     public Member Leader => _members.Single(member => member.Core.Node is { Role: Role.Leader, IsReady: true });
 
+    /// <summary>The member whose messages are dropped in both directions, or null.</summary>
+    public Member? Isolated { get; set; }
+
     /// <summary>Ticks every member, and runs all resulting iterations.</summary>
     public void Tick(int count = 1)
     {
@@ -70,8 +73,11 @@ internal sealed class CoreGroup
         }
     }
 
-    private void Deliver(PeerMessage message) =>
+    private void Deliver(PeerMessage message)
+    {
+        if (Isolated?.Core.Node.Self is { } cut && (message.From == cut || message.To == cut)) return;
         _members.First(member => member.Core.Node.Self == message.To).Inbox.Add(new ReplicaInput.FromPeer(message));
+    }
 
     internal sealed class Member : IReplicaIO
     {

@@ -144,6 +144,10 @@ public sealed class RenewalWindowTests
                 : _inner.ProposeAsync(command, cancellationToken);
         }
 
+        public Task<ProposalOutcome> ProposeInTermAsync(
+            Command command, long term, CancellationToken cancellationToken) =>
+            _inner.ProposeInTermAsync(command, term, cancellationToken);
+
         public TimeSpan? LeaseRemaining(LeaseId lease) => _inner.LeaseRemaining(lease);
 
         public ValueTask WaitForChangeAsync(Revision after, CancellationToken cancellationToken) =>
