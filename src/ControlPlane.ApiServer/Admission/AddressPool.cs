@@ -31,7 +31,7 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
     /// Picks a free number, starting at a hash of <c>name</c>, so a re-created Service gets the same one if it is free.
     /// </summary>
     /// <returns>Null if the pool is exhausted.</returns>
-    public long? Allocate(string name, IReadOnlySet<long> taken)
+    public long? Allocate(string name, Func<long, bool> isTaken)
     {
         if (Count == 0) return null;
         var open = Count - ReservedCount;
@@ -41,7 +41,7 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
         {
             // Fall back to the static band when the dynamic band is full.
             var number = First + (i < open ? ReservedCount + ((start + i) % open) : i - open);
-            if (!taken.Contains(number)) return number;
+            if (!isTaken(number)) return number;
         }
 
         return null;

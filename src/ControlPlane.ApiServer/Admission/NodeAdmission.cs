@@ -1,10 +1,8 @@
-using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Rules;
-using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
@@ -13,9 +11,11 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>Allocates a unique pod CIDR to each node.</summary>
 internal sealed class NodeAdmission : AdmissionPlugin
 {
-    private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
-    private static readonly byte[] End = ObjectKeys.EndOf(Start);
-    private static readonly ConditionalWeakTable<Store.Record, Ipv4Range[]> Parsed = [];
+    private readonly Lock _gate = new();
+
+    // Holds each node's range, widened to a block of this prefix length if it is smaller.
+    private AllocationIndex<Ipv4Range>? _index;
+    private int _prefixLength;
 
     public override bool Handles(in AdmissionTarget target) => target.Resource == Node.Resource && target.WritesObject;
 
@@ -35,7 +35,7 @@ internal sealed class NodeAdmission : AdmissionPlugin
     /// The comparison that guarantees the range is still free at commit, or null if none was allocated.
     /// </returns>
     /// <exception cref="ApiException">422 for an invalid CIDR.</exception>
-    private static Compare? Admit(
+    private Compare? Admit(
         JsonObject node, JsonObject? existing, StoreView view, ICollection<string> warnings)
     {
         var given = node.Text("spec", "podCIDR") is { Length: > 0 } own ? own : existing.Text("spec", "podCIDR");
@@ -65,39 +65,43 @@ internal sealed class NodeAdmission : AdmissionPlugin
         var spec = node.ObjectOrNew("spec");
         spec["podCIDR"] = given;
         spec["podCIDRs"] = new JsonArray(given);
-        return isNew ? new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End } : null;
+        return isNew ? _index!.UnchangedSince(view) : null;
     }
 
-    private static Ipv4Range? FindFreeRange(string name, StoreView view)
+    private Ipv4Range? FindFreeRange(string name, StoreView view)
     {
         var cluster = StoredRanges.Of(view);
         var size = new Ipv4Range(0, cluster.NodePrefixLength).Count;
-        var used = UsedRanges(view);
-        foreach (var pods in cluster.Pods)
+        lock (_gate)
         {
-            // A manually assigned range can span several node-sized blocks.
-            var taken = new HashSet<long>();
-            foreach (var range in used.Where(pods.Overlaps))
+            if (_prefixLength != cluster.NodePrefixLength) (_index, _prefixLength) = (null, cluster.NodePrefixLength);
+            (_index ??= new(Node.Resource, RangesOf)).MoveTo(view);
+            foreach (var pods in cluster.Pods)
             {
-                var end = Math.Min(range.First + range.Count - pods.First, pods.Count);
-                var first = Math.Max(0, range.First - pods.First) / size;
-                for (var part = first; part * size < end; part++) taken.Add(part);
-            }
-
-            if (new AddressPool(0, (int)(pods.Count / size), 0).Allocate(name, taken) is { } free)
-            {
-                return new(pods.First + free * size, cluster.NodePrefixLength);
+                var pool = new AddressPool(0, (int)(pods.Count / size), 0);
+                if (pool.Allocate(name, block => IsTaken(pods.First + block * size)) is not { } free) continue;
+                return new(pods.First + free * size, _prefixLength);
             }
         }
 
         return null;
     }
 
-    // Reads each stored version once: this must be fast, because the write is retried if any node changes meanwhile.
-    private static List<Ipv4Range> UsedRanges(StoreView view) =>
-        [.. view.Range(Start, End).SelectMany(node => Parsed.GetValue(node, RangesOf))];
+    // A manually assigned range can span several blocks.
+    private bool IsTaken(long address)
+    {
+        for (var length = _prefixLength; length >= 0; length--)
+        {
+            if (_index!.CountOf(Around(address, length)) > 0) return true;
+        }
 
-    private static Ipv4Range[] RangesOf(Store.Record node) => node.Value.Span.IndexOf("podCIDR"u8) >= 0
+        return false;
+    }
+
+    private Ipv4Range[] RangesOf(Store.Record node) => node.Value.Span.IndexOf("podCIDR"u8) >= 0
         && Ipv4Range.TryParse(JsonSearch.TextOf(JsonSearch.Find(node.Value.Span, "spec"u8, "podCIDR"u8))) is { } range
-            ? [range] : [];
+            ? [Around(range.First, Math.Min(range.PrefixLength, _prefixLength))] : [];
+
+    private static Ipv4Range Around(long address, int prefixLength) =>
+        new(address & -new Ipv4Range(0, prefixLength).Count, prefixLength);
 }

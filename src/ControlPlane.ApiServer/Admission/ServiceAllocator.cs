@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -7,7 +6,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Rules;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
@@ -20,38 +18,36 @@ internal sealed class ServiceAllocator
 
     private const string HealthCheckPort = "healthCheckNodePort";
 
-    private static readonly byte[] Start = ObjectKeys.Prefix(Service.Resource, null);
-    private static readonly byte[] End = ObjectKeys.EndOf(Start);
-    private static readonly ConditionalWeakTable<Store.Record, ServiceAllocations> Parsed = [];
-
     private readonly JsonObject _spec;
     private readonly JsonObject _before;
     private readonly string _name;
     private readonly StoreView _view;
     private readonly List<string> _warnings;
     private readonly FieldErrors _errors = new();
-    private readonly Lazy<Allocations> _allocations;
+    private readonly AllocationIndex<ServiceAllocation> _index;
+    private readonly Store.Record? _stored;
+    private ILookup<ServiceAllocation, ServiceAllocation>? _own;
+    private bool? _isIsolated;
     private bool _hasAllocated;
 
-    private ServiceAllocator(JsonObject service, JsonObject? existing, StoreView view, List<string> warnings)
+    private ServiceAllocator(AdmissionRequest request, AllocationIndex<ServiceAllocation> index)
     {
-        _spec = service.Object("spec") ?? [];
-        _before = existing?.Object("spec") ?? [];
-        var metadata = service.Metadata();
+        _spec = request.Object.Object("spec") ?? [];
+        _before = request.OldObject.Object("spec") ?? [];
+        var metadata = request.Object!.Metadata();
         _name = $"{metadata.Text("namespace")}/{metadata.Text("name")}";
-        (_view, _warnings) = (view, warnings);
-        _allocations =
-            new(() => AllocationsOfOthers(
-                ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name"))));
+        (_view, _warnings, _index) = (request.View, request.Warnings, index);
+        _stored = _view.Get(ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name")));
     }
 
+    private bool IsIsolated => _isIsolated ??= _view.IsEnabled(ClusterFeature.TenantIsolation);
+
     /// <summary>Allocates missing addresses and ports, and validates requested ones.</summary>
-    /// <param name="existing">The stored Service, or null on create.</param>
-    /// <returns>The comparison that guarantees they are still free at commit, or null if none was allocated.</returns>
+    /// <returns>Whether any was allocated.</returns>
     /// <exception cref="ApiException">422 for an address or port that is already allocated or out of range.</exception>
-    public static Compare? Admit(JsonObject service, JsonObject? existing, StoreView view, List<string> warnings)
+    public static bool Admit(AdmissionRequest request, AllocationIndex<ServiceAllocation> index)
     {
-        var admission = new ServiceAllocator(service, existing, view, warnings);
+        var (admission, service) = (new ServiceAllocator(request, index), request.Object!);
         admission.AdmitAddress();
         admission.AdmitPorts();
         admission.CheckNamespaceLimit(service.Text("metadata", "namespace"));
@@ -60,9 +56,24 @@ internal sealed class ServiceAllocator
             throw ApiErrors.Invalid(Service.Resource.Kind, service.Metadata().Text("name"), admission._errors);
         }
 
-        return admission._hasAllocated
-            ? new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End }
-            : null;
+        return admission._hasAllocated;
+    }
+
+    public static IEnumerable<ServiceAllocation> AllocationsOf(Store.Record service)
+    {
+        var document = StoredObjects.ToDocument(service);
+        var spec = document.Object("spec");
+        if (NetworkAddress.ReadLegacyIpv4(spec.Text("clusterIP")) is { } address)
+        {
+            yield return new ServiceAllocation.ClusterIp((long)address.Value);
+        }
+
+        foreach (var port in NodePortsOf(spec)) yield return new ServiceAllocation.NodePort(port);
+        foreach (var port in ReservedPortsOf(spec))
+        {
+            yield return new ServiceAllocation.ReservedPort(port);
+            yield return new ServiceAllocation.PortOfNamespace(document.Text("metadata", "namespace"));
+        }
     }
 
     private static bool HasNodePorts(JsonObject spec) => spec.Text("type") switch
@@ -118,7 +129,7 @@ internal sealed class ServiceAllocator
         _hasAllocated = true;
         foreach (var pool in StoredRanges.OfServices(_view).Select(AddressPool.ClusterIpsOf))
         {
-            if (pool.Allocate(_name, _allocations.Value.Addresses) is { } number) return Ipv4Range.AddressOf(number);
+            if (pool.Allocate(_name, IsAddressTaken) is { } number) return Ipv4Range.AddressOf(number);
         }
 
         _errors.Invalid("spec.clusterIPs",
@@ -142,7 +153,7 @@ internal sealed class ServiceAllocator
             _errors.Invalid("spec.clusterIPs", value, $"failed to allocate IP {given}: the provided IP is not "
                 + $"in the valid range. The range of valid IPs is {string.Join(", ", ranges)}");
         }
-        else if (_allocations.Value.Addresses.Contains(number))
+        else if (IsAddressTaken(number))
         {
             _errors.Invalid(
                 "spec.clusterIPs", value, $"failed to allocate IP {given}: provided IP is already allocated");
@@ -198,7 +209,7 @@ internal sealed class ServiceAllocator
         }
 
         if (AddressPool.NodePorts.Allocate(
-            $"{_name}:{port}", new HashSet<long>(_allocations.Value.Ports.Concat(own))) is { } free)
+            $"{_name}:{port}", number => own.Contains(number) || IsPortTaken(number)) is { } free)
         {
             return free;
         }
@@ -212,10 +223,8 @@ internal sealed class ServiceAllocator
     private void CheckNamespaceLimit(string @namespace)
     {
         var (count, before) = (ReservedPortsOf(_spec).Count, ReservedPortsOf(_before).Count);
-        if (count <= before || !_view.IsEnabled(ClusterFeature.TenantIsolation)) return;
-        var start = ObjectKeys.Prefix(Service.Resource, @namespace);
-        var used = _view.Range(start, ObjectKeys.EndOf(start))
-            .Sum(record => Parsed.GetValue(record, AllocationsOf).ReservedPorts.Count) - before;
+        if (count <= before || !IsIsolated) return;
+        var used = CountInOthers(new ServiceAllocation.PortOfNamespace(@namespace));
         if (used + count <= NodePortsPerNamespaceMax) return;
         _errors.Forbidden("spec.ports", $"needs {count} node ports, and the namespace's other Services have {used} of "
             + $"the {NodePortsPerNamespaceMax} that it may use; remove ports, or set allocateLoadBalancerNodePorts: "
@@ -230,7 +239,7 @@ internal sealed class ServiceAllocator
             _errors.Invalid(
                 path, $"{given}", "provided port is not in the valid range. The range of valid ports is 30000-32767");
         }
-        else if (_allocations.Value.Ports.Contains(given))
+        else if (IsPortTaken(given))
         {
             _errors.Invalid(path, $"{given}", "provided port is already allocated");
         }
@@ -252,29 +261,33 @@ internal sealed class ServiceAllocator
             .. PortsOf(spec).Select(port => port.Number("port") ?? 0).Where(AddressPool.NodePorts.Contains),
         ];
 
-    // Visits all other Services, but parses each stored version only once.
-    private Allocations AllocationsOfOthers(byte[] self)
+    private bool IsAddressTaken(long address) => CountInOthers(new ServiceAllocation.ClusterIp(address)) > 0;
+
+    private bool IsPortTaken(long port) =>
+        CountInOthers(IsIsolated ? new ServiceAllocation.ReservedPort(port) : new ServiceAllocation.NodePort(port)) > 0;
+
+    private int CountInOthers(ServiceAllocation allocation)
     {
-        var (taken, isIsolated) = (new Allocations([], []), _view.IsEnabled(ClusterFeature.TenantIsolation));
-        foreach (var record in _view.Range(Start, End))
+        if (_own is null)
         {
-            if (record.Key.Span.SequenceEqual(self)) continue;
-            var own = Parsed.GetValue(record, AllocationsOf);
-            if (own.Address is { } address) taken.Addresses.Add(address);
-            foreach (var port in isIsolated ? own.ReservedPorts : own.NodePorts) taken.Ports.Add(port);
+            _index.MoveTo(_view);
+            _own = (_stored is null ? [] : AllocationsOf(_stored)).ToLookup(one => one);
         }
 
-        return taken;
+        return _index.CountOf(allocation) - _own[allocation].Count();
     }
+}
 
-    private static ServiceAllocations AllocationsOf(Store.Record service)
-    {
-        var spec = StoredObjects.ToDocument(service).Object("spec");
-        var stored = NetworkAddress.ReadLegacyIpv4(spec.Text("clusterIP"));
-        return new((long?)stored?.Value, NodePortsOf(spec), ReservedPortsOf(spec));
-    }
+/// <summary>Something that a stored Service holds.</summary>
+internal abstract record ServiceAllocation
+{
+    public sealed record ClusterIp(long Address) : ServiceAllocation;
 
-    private sealed record ServiceAllocations(long? Address, HashSet<long> NodePorts, HashSet<long> ReservedPorts);
+    public sealed record NodePort(long Port) : ServiceAllocation;
 
-    private sealed record Allocations(HashSet<long> Addresses, HashSet<long> Ports);
+    /// <summary>A node port, or a port of the built-in load balancer in the same range.</summary>
+    public sealed record ReservedPort(long Port) : ServiceAllocation;
+
+    /// <summary>Held once for each reserved port.</summary>
+    public sealed record PortOfNamespace(string Namespace) : ServiceAllocation;
 }

@@ -70,6 +70,13 @@ internal sealed record ChosenBranch(
     private static bool Holds(Compare compare, RecordTree tree)
     {
         if (compare.End is not { } end) return TransactionRules.Holds(compare, tree.Find(compare.Key.Span));
+
+        // Guards every allocation of an address, so it must not visit all Services or nodes.
+        if (compare is Compare.ModifiedRevision { Comparison: Comparison.Less, Target: var target })
+        {
+            return new RangeSlice(tree, compare.Key.Span, end.Span).ModifiedMax < target.Value;
+        }
+
         var isEmpty = true;
         foreach (var record in tree.Range(compare.Key, end.IsEmpty ? (ReadOnlyMemory<byte>?)null : end))
         {

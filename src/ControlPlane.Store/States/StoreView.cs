@@ -112,6 +112,9 @@ public sealed class StoreView
     /// </summary>
     public IEnumerable<Record> Range(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) => _tree.Range(start, end);
 
+    /// <summary>Returns [start, end) in O(log n), to compare it with another revision later.</summary>
+    public RangeSlice Slice(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => new(_tree, start, end);
+
     /// <summary>Returns the number of keys in [start, end), in O(log n).</summary>
     public long Count(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) =>
         Math.Max(0, (end is { } bound ? _tree.Rank(bound.Span) : _tree.Count) - _tree.Rank(start.Span));

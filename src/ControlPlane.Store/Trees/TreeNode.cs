@@ -25,6 +25,9 @@ internal abstract class TreeNode(ReadOnlyMemory<byte> firstKey, int count)
 
     public readonly int Count = count;
 
+    /// <summary>The highest mod revision in the subtree, or 0 until <see cref="RangeSlice"/> needs it.</summary>
+    public long ModifiedMax { get; set; }
+
     /// <summary>The number of slots in use: records in a leaf, children in a branch.</summary>
     public abstract int Width { get; }
 
