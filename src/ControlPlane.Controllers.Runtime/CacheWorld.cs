@@ -10,7 +10,7 @@ namespace ControlPlane.Controllers.Runtime;
 /// <summary>
 /// The world for one reconcile: a snapshot of the informer caches. Creating one copies only a few references.
 /// </summary>
-internal sealed class CacheWorld : World, IKnownObjects
+internal sealed class CacheWorld : World, IKnownObjects, IIndexedWorld
 {
     private readonly (GroupVersionKind Kind, ObjectCache Cache)[] _caches;
 
@@ -58,6 +58,9 @@ internal sealed class CacheWorld : World, IKnownObjects
 
     public override IEnumerable<Pod> PodsOnNode(string nodeName) =>
         CacheOf(Pod.Resource).Indexed(InformerSet.ByNode.Name, nodeName).Select(item => item.As<Pod>());
+
+    public IEnumerable<T> Indexed<T>(ObjectIndex index, string key) where T : class, IResource<T> =>
+        CacheOf(T.Resource).Indexed(index.Name, key).Select(item => item.As<T>());
 
     public bool IsOwnedKind(ResourceDescriptor resource) => OwnedKinds.Contains(resource);
 

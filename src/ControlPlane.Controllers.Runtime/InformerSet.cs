@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
@@ -78,6 +79,8 @@ public sealed class InformerSet(
             .. Adoptable.Contains(resource.Kind) ? [ObjectIndex.Orphans] : ImmutableArray<ObjectIndex>.Empty,
             .. resource.Kind == Pod.Resource.Kind ? [ByNode] : ImmutableArray<ObjectIndex>.Empty,
         ];
+        if (resource.Kind == Pod.Resource.Kind) indexes = indexes.Add(SelectorIndexes.PodsByLabel);
+        if (resource.Kind == Service.Resource.Kind) indexes = indexes.Add(SelectorIndexes.ServicesBySelector);
         if (resource.Kind == PersistentVolume.Resource.Kind) indexes = indexes.Add(VolumesByHandle);
         if (resource.Kind == CsiKinds.Attachments.Kind) indexes = [.. indexes, AttachmentsByVolume, AttachmentsByNode];
         return new Informer(Caches?.Client ?? client, resource, indexes: indexes, time: time, chance: random)

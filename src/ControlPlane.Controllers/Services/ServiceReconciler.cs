@@ -2,6 +2,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Services;
 
@@ -50,8 +51,7 @@ public sealed class ServiceReconciler : IReconciler<Service>
             return plan;
         }
 
-        var backends = world.All<Pod>(resource.Metadata.Namespace)
-            .Where(pod => resource.Selects(pod.Metadata.Labels))
+        var backends = SelectorIndexes.PodsOf(resource, world)
             .Select(pod => Backend.Of(resource, pod, pod.IsBound ? world.Get<Node>(null, pod.Spec.NodeName!) : null))
             .OfType<Backend>().ToList();
         SlicePacking.Sync(plan, world, resource, [.. backends.Select(backend => backend.ToSlice(resource))]);
@@ -61,9 +61,7 @@ public sealed class ServiceReconciler : IReconciler<Service>
 
     // A pod without an IP address is not a backend. If it has just lost its address, this is also called with its old
     // state.
-    private static IEnumerable<ObjectName> Selecting(Pod pod, World world) => string.IsNullOrEmpty(pod.Status.PodIP)
-        ? []
-        : world.All<Service>(pod.Metadata.Namespace)
-            .Where(service => service.Selects(pod.Metadata.Labels))
+    private static IEnumerable<ObjectName> Selecting(Pod pod, World world) =>
+        SelectorIndexes.ServicesOf(pod, world)
             .Select(service => new ObjectName(service.Metadata.Namespace, service.Metadata.Name));
 }
