@@ -19,12 +19,15 @@ internal static class StreamPipe
     }
 
     /// <summary>Passes a stream to a reader, and reports the number of bytes so far.</summary>
+    /// <exception cref="TimeoutException">One read of the source took longer than the idle timeout.</exception>
     public static Task CountAsync(
-        Stream source, Action<long> onProgress, Func<Stream, Task> read, CancellationToken cancellationToken) =>
+        Stream source, Action<long> onProgress, Func<Stream, Task> read, CancellationToken cancellationToken,
+        TimeSpan? idleTimeout = null) =>
         RunAsync(async target =>
         {
             var (buffer, total) = (new byte[1 << 16], 0L);
-            while (await source.ReadAsync(buffer, cancellationToken) is var count and > 0)
+            while (await source.ReadAsync(buffer, cancellationToken).AsTask()
+                .WaitAsync(idleTimeout ?? Timeout.InfiniteTimeSpan, cancellationToken) is var count and > 0)
             {
                 await target.WriteAsync(buffer.AsMemory(0, count), cancellationToken);
                 onProgress(total += count);

@@ -12,6 +12,9 @@ internal sealed class TransferSocket(WebSocket socket)
 {
     public const string Probe = "probe", Export = "export", Import = "import", Digest = "digest";
 
+    /// <summary>Marks an exec session as a backup hook, of which a container runs one at a time.</summary>
+    public const string Hook = "hook";
+
     private const int ChunkBytes = 64 << 10;
 
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
@@ -79,7 +82,9 @@ internal sealed class TransferSocket(WebSocket socket)
 }
 
 /// <summary>An agent's progress. The last report has a digest or an error.</summary>
-internal sealed record TransferReport(long DoneBytes, long TotalBytes, string? Digest = null, string? Error = null);
+/// <param name="Loss">The first owner or attribute that an import could not set, as a phrase after "cannot".</param>
+internal sealed record TransferReport(
+    long DoneBytes, long TotalBytes, string? Digest = null, string? Error = null, string? Loss = null);
 
 [JsonSerializable(typeof(TransferReport))]
 internal sealed partial class TransferJson : JsonSerializerContext;

@@ -123,11 +123,17 @@ public sealed partial class BackupDrillTests
         await FailsAsync(Red.Replace("restore", "move"), "forbidden");
         await RunAsync("kubectl create rolebinding writer --clusterrole edit --user red");
         await RunAsync($"{Red} --backup default/before-upgrade; controlplane volume backup a -n red");
+        await FailsAsync("controlplane volume restore b --backup before-upgrade --size 1Mi", "raise --size");
+        await RunAsync("kubectl create role restorer --verb '*' --resource pvc,volumerestores,volumebackups/data; "
+            + "kubectl delete rolebinding writer; kubectl create rolebinding restorer --role restorer --user red");
+        await FailsAsync("controlplane volume restore data-db-0 --replace -n default --kubeconfig red.kubeconfig",
+            "cannot delete resource \"pods\"");
     }
 
     private async Task CheckFailuresAndRetentionAsync()
     {
         await FailsAsync("controlplane volume restore data-db-0", "--replace");
+        await FailsAsync("controlplane volume restore gone --replace --backup before-upgrade", "leave out --replace");
         await FailsAsync("kubectl annotate pvc scratch controlplane.dev/backup-schedule=nightly", "cron expression");
         await RunAsync("truncate -s -1 backups/volumes/default.*/*/*");
         await FailsAsync("controlplane volume restore data-db-0 --replace", "corrupt or incomplete");
@@ -143,6 +149,22 @@ public sealed partial class BackupDrillTests
         await FailsAsync("controlplane volume backup data-db-0", "\"snapshot\" is not a directory");
         await FailsAsync("controlplane volume backup data-db-0", "exit status 3: again");
         await PrintsAsync(Metric("failing"), "1");
+
+        // The hook of a canceled backup is still running.
+        await RunAsync("kubectl set env statefulset db CONTROLPLANE_BACKUP_DIR=busy CONTROLPLANE_BACKUP_HOOK='cd "
+            + "/tmp/data; mkdir -p busy; until [ -e go ]; do sleep 0.1; done'; kubectl rollout status sts db");
+        Start("controlplane volume backup data-db-0 --name canceled");
+        await RunAsync("until [ -d worker-1/*/*/busy ]; do sleep 0.1; done; kubectl delete volumebackup canceled");
+        var next = Start("controlplane volume backup data-db-0");
+        await next.WaitForLineAsync("waiting for an earlier hook", Timeout);
+        await RunAsync("kubectl exec db-0 -- touch /tmp/data/go");
+        await next.WaitForLineAsync("copied ", Timeout);
+
+        // A recreated claim neither displaces nor hides the backup of its predecessor.
+        await RunAsync("kubectl annotate namespace red controlplane.dev/volume-backup-retention=1; "
+            + "kubectl delete pvc -n red a; controlplane volume restore -n red a; "
+            + "kubectl wait -n red pvc a --for jsonpath={.status.phase}=Bound; controlplane volume backup -n red a");
+        await FailsAsync("controlplane volume restore -n red a --replace", "was recreated");
         await RunAsync("kubectl delete statefulset db; kubectl delete pvc --all -A");
         await PrintsAsync($"kubectl get pv -o name; {Directories}", "");
     }

@@ -23,19 +23,25 @@ internal static partial class ProjectQuota
 
     private static readonly Lock Gate = new();
 
-    /// <summary>Gives an empty directory a project of its own, unless it has one.</summary>
+    /// <summary>Gives an empty directory its own project, unless it is in one, such as an administrator's.</summary>
     public static void Assign(string directory)
     {
         lock (Gate)
         {
             using var file = Open(directory);
-            if (file is null || ProjectOf(file) >= IdMin) return;
+            if (file is null || ProjectOf(file) != 0) return;
             if (Directory.EnumerateFileSystemEntries(directory).Any()) return;
             var (id, quota) = (0, new long[QuotaWords]);
             do id = RandomNumberGenerator.GetInt32(IdMin, int.MaxValue);
             while (Syscall(QuotaControlFd, file, GetQuota, id, quota) == 0 && quota[InodesWord] > 0);
             SetProject(file, id);
         }
+    }
+
+    public static bool IsAssigned(string directory)
+    {
+        using var file = Open(directory);
+        return file is not null && ProjectOf(file) >= IdMin;
     }
 
     /// <summary>Puts an empty directory in the project of another, so that entries can be renamed across.</summary>

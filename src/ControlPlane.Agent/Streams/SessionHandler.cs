@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
@@ -7,6 +8,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Transfers;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Streams;
 
@@ -16,6 +18,9 @@ internal sealed class SessionHandler(
     PodRunner runner, IContainerAccess? access, TimeProvider time, VolumeTransfers? volumes)
 {
     private const int RequestSizeMaxBytes = 1024 * 1024;
+
+    // Each task completes when the container's backup hook exits.
+    private readonly ConcurrentDictionary<(string PodUid, string Container), Task> _hooks = [];
 
     /// <summary>Completes when the process exits, the connection closes, or the server closes the session.</summary>
     /// <exception cref="WebSocketException">The server disconnected.</exception>
@@ -42,15 +47,48 @@ internal sealed class SessionHandler(
 
             var pod = Find(request);
             var (container, attempt) = FindRun(pod, request);
-            await RespondAsync(socket, null, cancellationToken);
             AttachedProcess Open() => request.Command.IsEmpty
                 ? access!.Attach(pod.Pod, container, attempt, request.HasInput)
                 : access!.Exec(pod.Pod, container, attempt, request.Command, request.HasTerminal);
+            if (request.VolumeOperation == TransferSocket.Hook)
+            {
+                await RunHookAsync(socket, request, Open, cancellationToken);
+                return;
+            }
+
+            await RespondAsync(socket, null, cancellationToken);
             await new ExecSession(socket, time).RunAsync(Open, request.HasInput, cancellationToken);
         }
         catch (RejectedException rejected)
         {
             await RespondAsync(socket, rejected.Rejection, cancellationToken);
+        }
+    }
+
+    // The hook of a canceled backup, or of a lost leader, outlives its session and would corrupt the next one's files.
+    private async Task RunHookAsync(
+        WebSocket socket, SessionRequest request, Func<AttachedProcess> open, CancellationToken cancellationToken)
+    {
+        foreach (var ended in _hooks.Where(hook => hook.Value.IsCompleted)) _hooks.TryRemove(ended);
+        var exit = new TaskCompletionSource<Task>();
+        if (!_hooks.TryAdd((request.PodUid, request.Container), exit.Task.Unwrap()))
+        {
+            throw new RejectedException(409, "Conflict", "the hook of an earlier backup is still running");
+        }
+
+        try
+        {
+            await RespondAsync(socket, null, cancellationToken);
+            await new ExecSession(socket, time).RunAsync(() =>
+            {
+                var process = open();
+                exit.SetResult(process.Exited);
+                return process;
+            }, hasInput: false, cancellationToken);
+        }
+        finally
+        {
+            exit.TrySetResult(Task.CompletedTask);
         }
     }
 

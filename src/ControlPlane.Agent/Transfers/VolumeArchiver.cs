@@ -29,14 +29,35 @@ internal sealed class VolumeArchiver
 
     /// <summary>Skips sockets, devices and other mounts.</summary>
     /// <param name="onRead">Called with each increment of the progress, and may throw to cancel.</param>
+    /// <param name="root">Lends its owner, mode and attributes to the top directory, which will replace it.</param>
     /// <returns>A digest of the names, types, links and contents, which is the same on any file system.</returns>
-    public static string Write(string directory, Stream archive, Action<int> onRead)
+    public static string Write(string directory, Stream archive, Action<int> onRead, string? root = null)
     {
         using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var archiver = new VolumeArchiver(archive, digest, onRead);
-        archiver.Add(FileSyscalls.Open(directory, FileSyscalls.PathOnly), ".", depth: 0);
+        using var content = Own(FileSyscalls.Open(directory, FileSyscalls.PathOnly), ".");
+        archiver.Add(FileSyscalls.Open(root ?? directory, FileSyscalls.PathOnly), ".", depth: 0);
+        archiver.AddEntries((int)content.DangerousGetHandle(), ".", depth: 0);
         archiver._headers.Finish();
         return Convert.ToHexStringLower(digest.GetHashAndReset());
+    }
+
+    /// <summary>Opens a directory of a volume, without following a symlink or entering another mount.</summary>
+    public static SafeFileHandle OpenBelow(string volume, string subPath)
+    {
+        var directory = Own(FileSyscalls.Open(volume, FileSyscalls.DirectoryOnly), volume);
+        foreach (var name in FileSyscalls.NameOf(subPath).Split('/').Where(name => name is not ("" or ".")))
+        {
+            using var parent = directory;
+            var descriptor = name == ".." || name.Contains('\0') ? -1 : FileSyscalls.OpenAt(
+                (int)parent.DangerousGetHandle(), name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
+            directory = new(Math.Max(-1, descriptor), ownsHandle: true);
+            if (descriptor >= 0 && FileSyscalls.StatusOf(descriptor, "") is { IsMountPoint: false }) continue;
+            directory.Dispose();
+            throw new IOException($"\"{subPath}\" is not a directory below the volume's root; create it in the hook");
+        }
+
+        return directory;
     }
 
     private void Add(int descriptor, string path, int depth)
@@ -90,10 +111,15 @@ internal sealed class VolumeArchiver
     {
         using var directory = Reopen(descriptor, ref entry);
         Begin(entry);
+        if (depth > 0) AddEntries(descriptor, entry.Name, depth);
+    }
+
+    private void AddEntries(int descriptor, string path, int depth)
+    {
         foreach (var name in RecursiveDelete.NamesIn(descriptor).Distinct().Order(StringComparer.Ordinal))
         {
             var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
-            if (inner != -Native.ErrNoSuchFile) Add(inner, $"{entry.Name}/{name}", depth + 1);
+            if (inner != -Native.ErrNoSuchFile) Add(inner, $"{path}/{name}", depth + 1);
         }
     }
 
@@ -123,7 +149,7 @@ internal sealed class VolumeArchiver
         }
     }
 
-    // Aligned to blocks. The last segment of a very fragmented file includes its remaining holes.
+    // Aligned to blocks. The segments of a very fragmented file include its smallest holes, as zeros.
     private static List<SparseSegment> SegmentsOf(int file, long sizeBytes)
     {
         var segments = new List<SparseSegment>();
@@ -131,12 +157,23 @@ internal sealed class VolumeArchiver
         {
             if (start >= sizeBytes) break;
             start &= -BlockBytes;
-            offset = segments.Count == SegmentsMax ? sizeBytes
-                : Math.Min(sizeBytes, (end + BlockBytes - 1) & -BlockBytes);
+            offset = Math.Min(sizeBytes, (end + BlockBytes - 1) & -BlockBytes);
             segments.Add(new(start, offset - start));
+            if (segments.Count == 2 * SegmentsMax) segments = Coalesce(segments);
         }
 
-        return segments;
+        return Coalesce(segments);
+    }
+
+    private static List<SparseSegment> Coalesce(List<SparseSegment> segments)
+    {
+        if (segments.Count <= SegmentsMax) return segments;
+        var cuts = Enumerable.Range(1, segments.Count - 1).OrderByDescending(i => segments[i].Offset - EndOf(i - 1))
+            .Take(SegmentsMax - 1).Append(0).Append(segments.Count).Order().ToList();
+        return [.. cuts.Zip(cuts.Skip(1),
+            (first, next) => new SparseSegment(segments[first].Offset, EndOf(next - 1) - segments[first].Offset))];
+
+        long EndOf(int index) => segments[index].Offset + segments[index].Length;
     }
 
     // Leaves out blocks of zeros, so that the digest does not depend on where a file system has holes.

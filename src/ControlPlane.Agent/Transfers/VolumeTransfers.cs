@@ -6,10 +6,10 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Images.Layers;
 using ControlPlane.Platform;
-using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Transfers;
 
@@ -53,14 +53,14 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
             var digest = request.VolumeOperation switch
             {
                 TransferSocket.Probe => "",
-                TransferSocket.Import => await ImportAsync(session, path, VolumeDirectories.HasQuota(volume)),
+                TransferSocket.Import => await ImportAsync(session, path, volume),
                 _ when !Directory.Exists(path) => throw new IOException(
                     $"the directory {path} does not exist; start a pod that mounts the claim, or restore a backup"),
                 TransferSocket.Export => await ExportAsync(session, path, request.VolumeSubPath ?? "."),
                 TransferSocket.Digest => await DigestAsync(session, path),
                 _ => throw new IOException($"unknown operation {request.VolumeOperation}; upgrade the agent"),
             };
-            return session.Progress with { Digest = digest };
+            return session.Progress with { Digest = digest, Loss = session.Loss };
         }
         catch (Exception failure)
         {
@@ -71,22 +71,19 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
 
     private static async Task<string> ExportAsync(Session session, string volume, string subPath)
     {
-        var descriptor = subPath == ".." || subPath.AsSpan().ContainsAny('/', '\0') ? -1
-            : FileSyscalls.Open($"{volume}/{subPath}", FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
-        using var directory = descriptor >= 0 ? new SafeFileHandle(descriptor, ownsHandle: true)
-            : throw new IOException($"\"{subPath}\" is not a directory in the volume's root; create it in the hook");
-        var (path, digest) = ($"/proc/self/fd/{descriptor}", "");
+        using var directory = VolumeArchiver.OpenBelow(volume, subPath);
+        var (path, digest) = ($"/proc/self/fd/{directory.DangerousGetHandle()}", "");
         await StreamPipe.RunAsync(async output => digest = await OnThreadAsync(() =>
         {
             session.TotalBytes = DiskUsage.Of(path);
             using var gzip = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
-            return VolumeArchiver.Write(path, gzip, session.Advance);
+            return VolumeArchiver.Write(path, gzip, session.Advance, root: volume);
         }), input => session.Channel.SendArchiveAsync(input, session.Stop));
         return digest;
     }
 
     // The directory appears only once it is complete and durable, and an existing one is never overwritten.
-    private async Task<string> ImportAsync(Session session, string path, bool hasQuota)
+    private async Task<string> ImportAsync(Session session, string path, PersistentVolume volume)
     {
         // The session of a lost leader may not have noticed yet.
         _imports.GetValueOrDefault(path)?.Abort();
@@ -109,10 +106,19 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
             RecursiveDelete.Delete(partial);
             try
             {
-                using var writer = new LayerWriter(partial) { IsVolume = true };
-                if (hasQuota) ProjectQuota.Assign(partial);
+                Directory.CreateDirectory(partial);
+                if (VolumeDirectories.HasQuota(volume)) ProjectQuota.Assign(partial);
+                using var writer = new LayerWriter(partial)
+                {
+                    IsVolume = true,
+
+                    // Counted here, because root is exempt from the quota on ext4.
+                    CapacityBytes = ProjectQuota.IsAssigned(partial)
+                        ? Quantity.Parse(volume.Spec.Capacity!["storage"]).Value : null,
+                };
                 using var gzip = new GZipStream(input, CompressionMode.Decompress, leaveOpen: true);
                 writer.Write(new LayerReader(gzip));
+                session.Loss = writer.FirstLoss;
                 input.CopyTo(Stream.Null);
                 FileSyscalls.SyncFileSystemOf(partial);
                 session.Stop.ThrowIfCancellationRequested();
@@ -140,6 +146,8 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
         public TransferSocket Channel { get; } = new(Socket);
 
         public long TotalBytes { get; set; }
+
+        public string? Loss { get; set; }
 
         public TransferReport Progress => new(_doneBytes, TotalBytes);
 

@@ -59,7 +59,7 @@ public sealed record SessionRequest
     /// <summary>The name of a local PersistentVolume to copy, in which case the session has no pod.</summary>
     public string? Volume { get; init; }
 
-    /// <summary>What to do with <see cref="Volume"/>: probe, export, import or digest.</summary>
+    /// <summary>What to do with <see cref="Volume"/>: probe, export, import or digest. For an exec: hook.</summary>
     public string? VolumeOperation { get; init; }
 
     /// <summary>A directory in the volume's root to export instead of the whole volume.</summary>

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Schedules;
 using ControlPlane.ApiServer.Authorization;
@@ -80,5 +81,8 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
             authorizer.Require(request.Caller,
                 AccessRequest.For(verb, PersistentVolumeClaim.Resource, request.Namespace, spec.Text("claim")));
         }
+
+        if (spec.Flag("replace") != true) return;
+        authorizer.Require(request.Caller, AccessRequest.For("delete", Pod.Resource, request.Namespace, null));
     }
 }

@@ -59,7 +59,9 @@ internal sealed class ClaimMonitor(ControllerContext context)
     private async Task<bool> TryStartAsync(VolumeObjects objects, ResourceObject claim, IEnumerable<VolumeBackup> past)
     {
         // The first backup waits for the first pod, whose hook could not run yet.
-        if (!past.Any() && PodsOf(claim).Any(pod => pod.As<Pod>().Status.Phase == "Pending")) return true;
+        var createdAt = claim.As<PersistentVolumeClaim>().Metadata.CreationTimestamp;
+        var isFirst = !past.Any(backup => backup.Metadata.CreationTimestamp >= createdAt);
+        if (isFirst && PodsOf(claim).Any(pod => pod.As<Pod>().Status.Phase == "Pending")) return true;
         try
         {
             var failed = past.Where(backup => backup.Status.Phase == "Failed")
@@ -87,7 +89,8 @@ internal sealed class ClaimMonitor(ControllerContext context)
             + $"If it is lost for good, {(node is null ? "" : $"run `kubectl delete node {nodeName}`, and ")}"
             + (backups.Any(backup => backup.Status.Phase == "Succeeded")
                 ? $"restore the last backup: controlplane volume restore -n {claim.Namespace} {claim.Name} --replace"
-                : $"start empty, as there is no backup: kubectl delete pvc -n {claim.Namespace} {claim.Name}");
+                : "have an administrator restore a file (`controlplane volume restore --file`), as it has no "
+                    + $"VolumeBackup, or start empty: kubectl delete pvc -n {claim.Namespace} {claim.Name}");
         foreach (var pod in PodsOf(claim).Where(pod => IsNews(pod, advice))) Warn(pod, "VolumeNodeLost", advice);
     }
 

@@ -21,8 +21,11 @@ internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
             .Where(backup => backup.Start >= createdAt && backup.Start <= now + BackupScheduler.RetryInterval)
             .OrderBy(backup => (backup.Start, backup.Status.CompletionTime)).ToList();
         var ended = all.Select(backup => backup.Status).LastOrDefault(status => status.CompletionTime is not null);
+
+        // The schedule may be much younger than the claim.
+        var since = ended is null && all.Count > 0 ? all[0].Start : createdAt;
         var succeededAt = all.Where(backup => backup.Status.Phase == "Succeeded").Select(backup => backup.Start)
-            .LastOrDefault(createdAt);
+            .LastOrDefault(since);
         var isDue = all.TrueForAll(backup => backup.Status.CompletionTime is not null)
             && (ended is null || now >= Next(all[^1].Start)
                 || (ended.Phase == "Failed" && now - ended.CompletionTime >= BackupScheduler.RetryInterval));

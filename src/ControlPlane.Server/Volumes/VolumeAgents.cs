@@ -33,11 +33,14 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
         volume, TransferSocket.Export,
         channel => channel.ReceiveResultAsync(archive, report => operation.Progress = report, Stop), subPath);
 
-    public Task<string> ImportAsync(PersistentVolume volume, Stream archive) =>
-        RunAsync(volume, TransferSocket.Import, async channel =>
+    /// <summary>Also returns <see cref="TransferReport.Loss"/>.</summary>
+    public async Task<(string Digest, string? Loss)> ImportAsync(PersistentVolume volume, Stream archive)
+    {
+        string? loss = null;
+        var digest = await RunAsync(volume, TransferSocket.Import, async channel =>
         {
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
-            var result = channel.ReceiveResultAsync(Stream.Null, Verifying, ending.Token);
+            var result = channel.ReceiveResultAsync(Stream.Null, OnReport, ending.Token);
             Task[] both = [result, channel.SendArchiveAsync(archive, ending.Token)];
             try
             {
@@ -50,6 +53,14 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
                 await Task.WhenAll(both).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         });
+        return (digest, loss);
+
+        void OnReport(TransferReport report)
+        {
+            loss = report.Loss;
+            Verifying(report);
+        }
+    }
 
     /// <summary>Runs a script in a container, and fails with the end of its output unless it succeeds.</summary>
     public async Task RunHookAsync(Pod pod, string container, string script)
@@ -61,22 +72,15 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             PodUid = pod.Metadata.Uid,
             Container = container,
             Command = ["sh", "-ec", script],
+            VolumeOperation = TransferSocket.Hook,
         };
         var (output, error) = ("", (string?)"its agent disconnected");
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         timeout.CancelAfter(HookTimeout);
         try
         {
-            await ConnectAsync(pod.Spec.NodeName!, request, async socket =>
-            {
-                var messages = new MessageSocket(socket, 1 << 20);
-                while (await messages.ReceiveAsync(timeout.Token) is (_, { Length: > 0 } bytes))
-                {
-                    var text = Encoding.UTF8.GetString(bytes.Span[1..]);
-                    if (bytes.Span[0] == PodSession.Status) error = JsonNode.Parse(text).TextOrNull("message");
-                    else output = string.Concat((output + text).TakeLast(HookOutputMax));
-                }
-            });
+            await Poll.UntilAsync(
+                TryAsync, TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan, operation.Time, timeout.Token);
         }
         catch (Exception failure)
             when (failure is ApiException or OperationCanceledException && !Stop.IsCancellationRequested)
@@ -86,6 +90,32 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
 
         if (error is null) return;
         throw new CommandException($"the hook in pod {request.Pod} failed: {error}: {output}".TrimEnd(':', ' ', '\n'));
+
+        async Task<bool> TryAsync()
+        {
+            try
+            {
+                await ConnectAsync(pod.Spec.NodeName!, request, ReceiveAsync);
+                return true;
+            }
+            catch (ApiException busy) when (busy.Status.Code == 409)
+            {
+                operation.Step = output = $"waiting for an earlier hook in pod {request.Pod}; if it hangs, kill it";
+                return false;
+            }
+        }
+
+        async Task ReceiveAsync(WebSocket socket)
+        {
+            (operation.Step, output) = ($"running the hook in pod {request.Pod}", "");
+            var messages = new MessageSocket(socket, 1 << 20);
+            while (await messages.ReceiveAsync(timeout.Token) is (_, { Length: > 0 } bytes))
+            {
+                var text = Encoding.UTF8.GetString(bytes.Span[1..]);
+                if (bytes.Span[0] == PodSession.Status) error = JsonNode.Parse(text).TextOrNull("message");
+                else output = string.Concat((output + text).TakeLast(HookOutputMax));
+            }
+        }
     }
 
     private void Verifying(TransferReport report)

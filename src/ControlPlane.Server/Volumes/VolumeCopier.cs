@@ -19,6 +19,9 @@ namespace ControlPlane.Server.Volumes;
 /// <summary>Runs a move or a restore. A new leader repeats it from the start, unless it was committed.</summary>
 internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agents, InProcessClient client)
 {
+    private static readonly TimeSpan StorageIdleTimeout = TimeSpan.FromMinutes(1);
+
+    private readonly List<string?> _warnings = [];
     private readonly VolumeObjects _objects = operation.Objects;
     private readonly VolumeSwitch _switch = new(operation.Objects);
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
@@ -31,14 +34,19 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (source.Metadata.Name == _copyName || source.LocalNode == spec.Node) return ResultOf(source);
         await PodsToStopAsync(spec.Claim);
         await agents.ProbeAsync(source);
-        var copy = await _switch.BeginAsync(
-            operation.Item.Uid, claim, source, () => ChooseNodeAsync(spec.Claim, spec.Node, source.LocalNode));
+        var copy = await BeginAsync(claim, source, spec.Node, excluded: source.LocalNode);
         await agents.ProbeAsync(copy);
         await _switch.LockAsync(source, copy);
         await StopPodsAsync(spec.Claim, EvictAsync);
 
+        var (digest, loss) = await FillAsync(copy, archive => agents.ExportAsync(source, archive));
+        if (loss is not null)
+        {
+            throw new CommandException($"node {copy.LocalNode} cannot {loss}, so the source was kept; choose a node "
+                + "whose agent has root, and whose file system has extended attributes");
+        }
+
         // The source is read again, in case a pod was force-deleted and is still writing.
-        var digest = await FillAsync(copy, archive => agents.ExportAsync(source, archive));
         if (digest != await agents.DigestAsync(source))
         {
             throw new CommandException("the copy differs from the source, which was kept; make sure that nothing "
@@ -52,15 +60,18 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     public async Task<JsonObject> RestoreAsync(VolumeBackupSettings settings)
     {
         var spec = operation.Item.As<VolumeRestore>().Spec;
-        var claim = spec.Replace == true
-            ? await _objects.GetAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim)
-            : await _objects.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim);
+        var claim = await _objects.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim);
+        if (claim is null && spec.Replace == true)
+        {
+            throw new CommandException($"claim {spec.Claim} does not exist; to create it, leave out --replace");
+        }
+
         if (claim?.Spec.VolumeName == _copyName)
         {
             return ResultOf(await _objects.GetAsync<PersistentVolume>(null, _copyName));
         }
 
-        var backup = spec.File is [_, ..] ? new() { File = spec.File } : await BackupOfAsync(spec);
+        var backup = spec.File is [_, ..] ? new() { File = spec.File } : await BackupOfAsync(settings, spec);
         if (claim is null) return await RestoreNewAsync(settings, spec, backup);
         if (spec.Replace != true)
         {
@@ -76,12 +87,17 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    private JsonObject ResultOf(PersistentVolume volume) => new()
+    private JsonObject ResultOf(PersistentVolume volume)
     {
-        ["node"] = volume.LocalNode,
-        ["message"] = operation.Progress.DoneBytes <= Quantity.Parse(volume.Spec.Capacity!["storage"]).Value ? null
-            : $"the data exceeds the claim's {volume.Spec.Capacity["storage"]}, so writes may fail; expand the claim",
-    };
+        var size = volume.Spec.Capacity!["storage"];
+        if (operation.Progress.DoneBytes > Quantity.Parse(size).Value)
+        {
+            _warnings.Add($"the data exceeds the claim's {size}; expand the claim");
+        }
+
+        var message = string.Join("; also, ", _warnings.OfType<string>());
+        return new() { ["node"] = volume.LocalNode, ["message"] = message == "" ? null : message };
+    }
 
     // The claim is created last, so that no pod sees a part of the data. A dry run checks its quota first.
     private async Task<JsonObject> RestoreNewAsync(
@@ -101,32 +117,45 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    private async Task<VolumeCopyStatus> BackupOfAsync(VolumeRestoreSpec spec)
+    private async Task<VolumeCopyStatus> BackupOfAsync(VolumeBackupSettings settings, VolumeRestoreSpec spec)
     {
         var owner = await _objects.GetAsync<Namespace>(
             null, spec.BackupNamespace is [_, ..] other ? other : operation.Namespace);
         var backup = await _objects.GetAsync<VolumeBackup>(owner.Metadata.Name, spec.Backup!);
 
         // A role with wildcards can write the status, and must not reach another namespace's files that way.
-        var file = backup.Status.File;
-        return file == $"{VolumeBackupWriter.DirectoryOf(owner)}{backup.Spec.Claim}/{Path.GetFileName(file)}"
-            ? backup.Status
-            : throw new CommandException($"backup {spec.Backup} has no file; choose one that has succeeded");
+        var stored = new ClaimBackups(_objects, settings, owner, backup.Spec.Claim, operation.Stop);
+        if (backup.Status.File is not { } file || file != stored.Prefix + Path.GetFileName(file))
+        {
+            throw new CommandException($"backup {spec.Backup} has no file; choose one that has succeeded");
+        }
+
+        _warnings.Add(await stored.CheckAsync(file));
+        return backup.Status;
     }
 
     private async Task<PersistentVolume> DownloadAsync(VolumeBackupSettings settings, VolumeCopyStatus backup,
         PersistentVolumeClaim claim, PersistentVolume? source, string? node)
     {
-        var copy = await _switch.BeginAsync(operation.Item.Uid, claim, source,
-            () => ChooseNodeAsync(claim.Metadata.Name, node, preferred: source?.LocalNode));
+        // The original size always suffices, since a volume on a node without quotas may have outgrown it.
+        var size = (source?.Spec.Capacity ?? claim.Spec.Resources.Requests)!["storage"];
+        if (Quantity.Parse(size).Value < Math.Min(backup.TotalBytes ?? 0, Quantity.Parse(backup.Size ?? "0").Value))
+        {
+            throw new CommandException($"the backup has {ByteSize.Format(backup.TotalBytes ?? 0)}, and claim "
+                + $"{claim.Metadata.Name} only {size}; {(source is null ? "raise --size" : "expand the claim")}");
+        }
+
+        var copy = await BeginAsync(claim, source, node);
         using var storage = settings.StorageOf(backup.File!);
         var (content, sizeBytes) = await storage.ReadAsync(Path.GetFileName(backup.File!), operation.Stop);
         var totalBytes = backup.TotalBytes ?? sizeBytes;
         try
         {
-            var digest = await FillAsync(copy, archive => StreamPipe.CountAsync(content,
+            var (digest, loss) = await FillAsync(copy, archive => StreamPipe.CountAsync(content,
                 bytes => operation.Progress = new((long)((double)bytes / sizeBytes * totalBytes), totalBytes),
-                counted => AgeFile.DecryptAsync(counted, archive, settings.Keys, operation.Stop), operation.Stop));
+                counted => AgeFile.DecryptAsync(counted, archive, settings.Keys, operation.Stop), operation.Stop,
+                StorageIdleTimeout));
+            if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
             return digest == (backup.Digest ?? digest) ? copy
                 : throw new InvalidDataException("its files are not those that were backed up; use another backup");
         }
@@ -135,40 +164,32 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             var reason = invalid.Message.Replace("--identity", "--volume-backup-key-file");
             throw new CommandException($"cannot restore {backup.File}: {reason}");
         }
+        catch (TimeoutException)
+        {
+            throw new CommandException($"cannot restore {backup.File}: the storage has stalled; try again");
+        }
         finally
         {
             await content.DisposeAsync();
         }
     }
 
-    // Returns the digest of what the destination has read back.
-    private async Task<string> FillAsync(PersistentVolume copy, Func<Stream, Task> write)
+    private async Task<(string Digest, string? Loss)> FillAsync(PersistentVolume copy, Func<Stream, Task> write)
     {
         operation.Step = $"copying to node {copy.LocalNode}";
-        var digest = "";
-        await StreamPipe.RunAsync(write, async archive => digest = await agents.ImportAsync(copy, archive));
-        return digest;
+        (string, string?) result = ("", null);
+        await StreamPipe.RunAsync(write, async archive => result = await agents.ImportAsync(copy, archive));
+        return result;
     }
 
-    private async Task<Node> ChooseNodeAsync(
-        string claim, string? wanted, string? excluded = null, string? preferred = null)
+    private async Task<PersistentVolume> BeginAsync(
+        PersistentVolumeClaim claim, PersistentVolume? source, string? wanted, string? excluded = null)
     {
-        var selectors = (await _objects.PodsOfAsync(operation.Namespace, claim))
-            .SelectMany(pod => pod.Spec.NodeSelector?.ToList() ?? []).ToList();
-        var nodes = (await _objects.ListAsync<Node>(null)).FindAll(node => node.IsReady && !node.Spec.Unschedulable
-            && selectors.TrueForAll(label => node.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value));
-        if (wanted is [_, ..])
-        {
-            return nodes.Find(node => node.Metadata.Name == wanted) ?? throw new CommandException(
-                $"node {wanted} is missing, not ready, cordoned or outside the pods' nodeSelector; choose another");
-        }
-
-        var volumes = (await _objects.ListAsync<PersistentVolume>(null)).ToLookup(volume => volume.LocalNode);
-        return nodes.Find(node => node.Metadata.Name == preferred)
-            ?? nodes.Where(node => node.Metadata.Name != excluded && node.Spec.Taints.IsEmpty
-                    && node.Metadata.Labels?.ContainsKey(Node.SimulatedLabel) != true)
-                .MinBy(node => volumes[node.Metadata.Name].Count())
-            ?? throw new CommandException("no other node is ready, untainted and fits the pods; name one with --node");
+        var placement = new CopyPlacement(operation, claim.Metadata.Name);
+        var copy = await _switch.BeginAsync(
+            operation.Item.Uid, claim, source, () => placement.ChooseAsync(wanted, excluded, source?.LocalNode));
+        _warnings.Add(await placement.CheckAsync(copy.LocalNode!));
+        return copy;
     }
 
     private async Task<List<Pod>> PodsToStopAsync(string claim)

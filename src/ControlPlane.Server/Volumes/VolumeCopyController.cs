@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
@@ -113,17 +114,21 @@ internal sealed class VolumeCopyController : IController
     // If this throws, the supervisor calls it again after a backoff.
     private async Task ExecuteAsync(ResourceObject item, Running running)
     {
-        var operation = new VolumeOperation(item, _context.Client, _context.Time, running.Cancellation.Token);
+        var operation = new VolumeOperation(item, _context.Client, _context.Time, running.Cancellation.Token)
+        {
+            OnRejected = Warn,
+        };
+        var fenced = (InProcessClient)_context.Client;
         var agents = new VolumeAgents(_api, operation);
         try
         {
             var error = await operation.RunAsync(async () => await (item.Resource.Plural switch
             {
                 "volumebackups" => new VolumeBackupWriter(operation, agents, Settings).RunAsync(_backupSlots),
-                "volumerestores" => new VolumeCopier(operation, agents, _api.Client).RestoreAsync(Settings),
-                _ => new VolumeCopier(operation, agents, _api.Client).MoveAsync(),
-            }));
-            if (error is not null) _claims.Warn(item, $"{item.Resource.Kind.Kind}Problem", error);
+                "volumerestores" => new VolumeCopier(operation, agents, fenced).RestoreAsync(Settings),
+                _ => new VolumeCopier(operation, agents, fenced).MoveAsync(),
+            }), file => new VolumeBackupWriter(operation, agents, Settings).PruneAsync(file));
+            if (error is not null) Warn(error);
         }
         catch (Exception) when (operation.Stop.IsCancellationRequested)
         {
@@ -132,6 +137,8 @@ internal sealed class VolumeCopyController : IController
 
         running.IsDone = true;
         Wake();
+
+        void Warn(string message) => _claims.Warn(item, $"{item.Resource.Kind.Kind}Problem", message);
     }
 
     private sealed record Running(string Uid, CancellationTokenSource Cancellation)

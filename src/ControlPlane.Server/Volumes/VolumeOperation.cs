@@ -26,6 +26,8 @@ internal sealed class VolumeOperation(
 
     public string Namespace => item.Namespace!;
 
+    public IResourceClient Client => client;
+
     public TimeProvider Time => time;
 
     public CancellationToken Stop => stop;
@@ -37,21 +39,53 @@ internal sealed class VolumeOperation(
 
     public TransferReport Progress { get; set; } = new(0, 0);
 
-    public static bool HasEnded(ResourceObject item) => (item.Resource.Plural switch
-    {
-        "volumebackups" => item.As<VolumeBackup>().Status,
-        "volumerestores" => item.As<VolumeRestore>().Status,
-        _ => item.As<VolumeMove>().Status,
-    }).CompletionTime is not null;
+    /// <summary>Called once for each status write that is rejected, which is then retried.</summary>
+    public Action<string>? OnRejected { get; init; }
+
+    public static bool HasEnded(ResourceObject item) => StatusOf(item).CompletionTime is not null;
 
     /// <summary>Throws only if no result was recorded, in which case the operation must be run again.</summary>
     /// <param name="work">Returns the fields to add to the status.</param>
+    /// <param name="prune">Gets a backup's file once the status names it, and returns a problem or null.</param>
     /// <returns>The error that was recorded, or null.</returns>
-    public async Task<string?> RunAsync(Func<Task<JsonObject>> work)
+    public async Task<string?> RunAsync(Func<Task<JsonObject>> work, Func<string, Task<string?>> prune)
     {
         // The cache may not show yet that it has ended.
         var current = await client.GetAsync(item.Key, stop);
         if (current.Uid != item.Uid || HasEnded(current)) return null;
+        var (phase, result) = ("Succeeded", new JsonObject());
+        if (item.Resource == Backups && StatusOf(current) is { Phase: "Succeeded", File: not null } stored)
+        {
+            (result["file"], Progress) = (stored.File, new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0));
+        }
+        else
+        {
+            // No pod is stopped for an operation that could not record its end.
+            if (!await PersistAsync("Running", [])) return null;
+            (phase, result) = await CopyAsync(work);
+        }
+
+        result.TryAdd("message", null);
+        if (result.TextOrNull("file") is { } file)
+        {
+            if (!await PersistAsync(phase, result)) return null;
+            result["message"] = await prune(file);
+        }
+
+        result["completionTime"] = Timestamps.Format(time.GetUtcNow());
+        await PersistAsync(phase, result);
+        return result.TextOrNull("message");
+    }
+
+    private static VolumeCopyStatus StatusOf(ResourceObject item) => item.Resource.Plural switch
+    {
+        "volumebackups" => item.As<VolumeBackup>().Status,
+        "volumerestores" => item.As<VolumeRestore>().Status,
+        _ => item.As<VolumeMove>().Status,
+    };
+
+    private async Task<(string Phase, JsonObject Result)> CopyAsync(Func<Task<JsonObject>> work)
+    {
         var running = work();
         for ((string?, TransferReport?) reported = default; !running.IsCompleted && !stop.IsCancellationRequested;)
         {
@@ -60,40 +94,63 @@ internal sealed class VolumeOperation(
                 reported = (Step, Progress);
 
                 // A lost report must not interrupt the copy.
-                await WriteAsync("Running", new() { ["message"] = Step })
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                Task report = WriteAsync("Running", new() { ["message"] = Step });
+                await report.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             await Task.WhenAny(running, Task.Delay(ReportInterval, time, stop));
         }
 
-        var (phase, result) = ("Failed", new JsonObject());
         try
         {
-            (result, phase) = (await running, "Succeeded");
+            return ("Succeeded", await running);
         }
         catch (Exception failure) when (failure is not (StoreUnavailableException or ApiException { Status.Code: 503 }))
         {
             stop.ThrowIfCancellationRequested();
-            result["message"] = Excerpt.Of(failure.Message, 1000);
+            return ("Failed", new() { ["message"] = Excerpt.Of(failure.Message, 1000) });
         }
-
-        result.TryAdd("message", null);
-        result["completionTime"] = Timestamps.Format(time.GetUtcNow());
-        await WriteAsync(phase, result);
-        return result.TextOrNull("message");
     }
 
-    private async Task WriteAsync(string phase, JsonObject status)
+    // Retries only the write. Repeating the work would fill the storage with copies that displace older backups.
+    private async Task<bool> PersistAsync(string phase, JsonObject status)
+    {
+        var isReported = false;
+        return await Poll.UntilAsync(
+            TryAsync, isWritten => isWritten is not null, ReportInterval, Timeout.InfiniteTimeSpan, time, stop) == true;
+
+        async Task<bool?> TryAsync()
+        {
+            try
+            {
+                return await WriteAsync(phase, status);
+            }
+            catch (Exception failure) when (failure is ApiException or StoreUnavailableException)
+            {
+                if (isReported || failure is ApiException { IsConflict: true } or ApiException { IsNotFound: true })
+                {
+                    return null;
+                }
+
+                isReported = true;
+                OnRejected?.Invoke($"waiting until its status can be updated: {failure.Message}");
+                return null;
+            }
+        }
+    }
+
+    // Returns false if the object was replaced, or another leader has recorded a result.
+    private async Task<bool> WriteAsync(string phase, JsonObject status)
     {
         status["phase"] = phase;
         (status["copiedBytes"], status["totalBytes"]) = (Progress.DoneBytes, Progress.TotalBytes);
 
         // With the version as a precondition, a deposed leader cannot overwrite its successor's result.
         var current = await client.GetAsync(item.Key, stop);
-        if (current.Uid != item.Uid || HasEnded(current)) return;
-        var patch = new JsonObject { ["status"] = status };
+        if (current.Uid != item.Uid || HasEnded(current)) return false;
+        var patch = new JsonObject { ["status"] = status.DeepClone() };
         patch.Metadata()["resourceVersion"] = $"{current.ResourceVersion}";
         await client.PatchAsync(item.Key, "status", PatchKind.Merge, JsonBytes.Of(patch), WriteQuery.Default, stop);
+        return true;
     }
 }

@@ -43,6 +43,11 @@ internal sealed class VolumeSwitch(VolumeObjects objects)
             // A volume from before quotas may be larger than its claim.
             annotations[LocalVolumeAnnotations.EnforceSize] =
                 source.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.EnforceSize) ?? "false";
+            document.Object("spec", "capacity")!["storage"] = source.Spec.Capacity!["storage"];
+            foreach (var (key, value) in source.Metadata.Labels?.ToList() ?? [])
+            {
+                document.Metadata().ObjectOrNew("labels")[key] = value;
+            }
         }
 
         return await objects.CreateAsync<PersistentVolume>(null, document);
@@ -65,6 +70,8 @@ internal sealed class VolumeSwitch(VolumeObjects objects)
 
     public async Task CommitAsync(PersistentVolumeClaim claim, PersistentVolume source, PersistentVolume copy)
     {
+        // Its policy may have changed during the copy.
+        source = await objects.GetAsync<PersistentVolume>(null, source.Metadata.Name);
         await OfferAsync(copy, claim.Metadata.Uid, source.Spec.PersistentVolumeReclaimPolicy);
         var patch = VolumeObjects.Annotating(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
         patch["spec"] = new JsonObject { ["volumeName"] = copy.Metadata.Name };

@@ -27,11 +27,13 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
             """));
         await Objects.PatchAsync(claim, Parse("""{"status": {"phase": "Bound"}}"""), "status");
         var source = await Objects.CreateAsync<PersistentVolume>(null, Parse($$"""
-            {"metadata": {"name": "{{name}}"}, "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
-              "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": "Delete"} }
+            {"metadata": {"name": "{{name}}", "labels": {"a": "b"} },
+             "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
+              "capacity": {"storage": "9Gi"}, "persistentVolumeReclaimPolicy": "Delete"} }
             """));
         var copy = await mover.BeginAsync(
             name, claim, source, () => Task.FromResult(new Node { Metadata = new() { Name = "b" } }));
+        Assert.Equal(("9Gi", "b"), (copy.Spec.Capacity!["storage"], copy.Metadata.Labels!["a"]));
         Func<Task>[] steps =
         [
             () => mover.LockAsync(source, copy),
@@ -61,6 +63,7 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
 
     [Theory]
     [InlineData("", 1, true, false, false)]
+    [InlineData("Running@600", 630, false, false, false)]
     [InlineData("Succeeded@1", 59, false, false, false)]
     [InlineData("Succeeded@1", 60, true, false, false)]
     [InlineData("Succeeded@1 Running@60", 121, false, false, true)]

@@ -12,12 +12,13 @@ internal sealed class LayerWriter : IDisposable
 {
     private const string WhiteoutPrefix = ".wh.";
     private const string OpaqueName = ".wh..wh..opq";
-    private const int ErrNotPermitted = 1;
+    private const int ErrNotPermitted = 1, BlockBytes = 4096;
 
     private readonly SafeFileHandle _root;
     private readonly byte[] _buffer = new byte[1 << 17];
     private readonly HashSet<string> _implicitDirectories = new(StringComparer.Ordinal);
     private readonly bool _isRootless;
+    private long _writtenBytes;
     private string? _openName;
     private SafeFileHandle? _open;
 
@@ -41,6 +42,12 @@ internal sealed class LayerWriter : IDisposable
 
     /// <summary>Whether the archive is that of a volume, which has neither whiteouts nor devices.</summary>
     public bool IsVolume { get; init; }
+
+    /// <summary>The most content that a volume's files may have, excluding holes. Null for no limit.</summary>
+    public long? CapacityBytes { get; init; }
+
+    /// <summary>The first owner or attribute that was skipped, as a phrase that follows "cannot", or null.</summary>
+    public string? FirstLoss { get; private set; }
 
     /// <exception cref="InvalidDataException">The archive is corrupt.</exception>
     /// <exception cref="IOException">A system call failed.</exception>
@@ -140,7 +147,11 @@ internal sealed class LayerWriter : IDisposable
         if (entry.Kind == LayerEntryKind.File)
         {
             using var file = new SafeFileHandle(created, ownsHandle: true);
-            foreach (var segment in entry.Segments ?? [new(0, entry.SizeBytes)]) Copy(archive, file, segment);
+            foreach (var segment in entry.Segments ?? [new(0, entry.SizeBytes)])
+            {
+                Copy(archive, file, segment, isSparse: entry.Segments is not null);
+            }
+
             if (entry.Segments is not null) RandomAccess.SetLength(file, entry.SizeBytes);
         }
 
@@ -148,14 +159,40 @@ internal sealed class LayerWriter : IDisposable
         if (entry.Kind != LayerEntryKind.HardLink) ApplyMetadata(parent, name, path, entry);
     }
 
-    private void Copy(LayerReader archive, SafeFileHandle file, SparseSegment segment)
+    private void Copy(LayerReader archive, SafeFileHandle file, SparseSegment segment, bool isSparse)
     {
         var (at, end) = (segment.Offset, segment.Offset + segment.Length);
         for (int count; (count = archive.Read(_buffer.AsSpan(0, (int)Math.Min(_buffer.Length, end - at)))) > 0;)
         {
-            RandomAccess.Write(file, _buffer.AsSpan(0, count), at);
+            if (isSparse) WriteSparse(file, _buffer.AsSpan(0, count), at);
+            else WriteData(file, _buffer.AsSpan(0, count), at);
             at += count;
         }
+    }
+
+    // Skips blocks of zeros, because the map of a very fragmented file cannot list all its holes.
+    private void WriteSparse(SafeFileHandle file, ReadOnlySpan<byte> data, long offset)
+    {
+        var pending = 0;
+        for (int start = 0, end; start < data.Length; start = end)
+        {
+            end = Math.Min(data.Length, start + BlockBytes - (int)((offset + start) % BlockBytes));
+            if (data[start..end].ContainsAnyExcept((byte)0)) continue;
+            WriteData(file, data[pending..start], offset + pending);
+            pending = end;
+        }
+
+        WriteData(file, data[pending..], offset + pending);
+    }
+
+    private void WriteData(SafeFileHandle file, ReadOnlySpan<byte> data, long offset)
+    {
+        if ((_writtenBytes += data.Length) > CapacityBytes)
+        {
+            throw new IOException($"the data exceeds the claim's {CapacityBytes} bytes; expand it, or raise --size");
+        }
+
+        RandomAccess.Write(file, data, offset);
     }
 
     private int Create(SafeFileHandle parent, string name, LayerEntry entry)
@@ -196,15 +233,15 @@ internal sealed class LayerWriter : IDisposable
         if (entry.Kind != LayerEntryKind.SymbolicLink)
         {
             // An unprivileged user could neither populate nor remove a directory that is read-only for its owner.
-            var mode = _isRootless && entry.Kind == LayerEntryKind.Directory ? entry.Mode | 0x1c0
-                : entry.Mode;
+            var isExact = !_isRootless || (IsVolume && Environment.IsPrivilegedProcess);
+            var mode = !isExact && entry.Kind == LayerEntryKind.Directory ? entry.Mode | 0x1c0 : entry.Mode;
             Check(FileSyscalls.ChangeMode(directory, name, mode), path, "change the mode of");
         }
 
         foreach (var (attribute, value) in entry.Attributes)
         {
-            // Overlayfs interprets these, so an archive must not set them.
-            if (attribute.Split('.') is ["trusted", ..] or ["user", "overlay", ..]) continue;
+            // Overlayfs interprets these, so a layer must not set them.
+            if ((attribute.Split('.'), IsVolume) is (["trusted", ..], _) or (["user", "overlay", ..], false)) continue;
             var set = FileSyscalls.SetAttribute(directory, name, attribute, value);
 
             // Tolerate EPERM as containerd does: the kernel allows user.* attributes only on files and directories.
@@ -212,6 +249,7 @@ internal sealed class LayerWriter : IDisposable
                 || set == -ErrNotPermitted && attribute.StartsWith("user.", StringComparison.Ordinal)
                     && entry.Kind is not (LayerEntryKind.File or LayerEntryKind.Directory);
             if (!isTolerated) Check(set, path, $"set {attribute} on");
+            if (set < 0) FirstLoss ??= $"set {attribute} on ./{Clean(path)}";
         }
 
         _ = FileSyscalls.ChangeTime(directory, name, entry.Seconds, entry.Nanoseconds);
@@ -221,6 +259,7 @@ internal sealed class LayerWriter : IDisposable
     {
         var result = FileSyscalls.ChangeOwner(directory, name, user, group);
         if (!_isRootless) Check(result, path, "change the owner of");
+        if (result < 0) FirstLoss ??= $"set the owner {user}:{group} on ./{Clean(path)}";
     }
 
     /// <summary>

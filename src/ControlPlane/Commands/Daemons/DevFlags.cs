@@ -25,6 +25,7 @@ internal static class DevFlags
         AgentFlags.KubeletDirectory, AgentFlags.LogDirectory,
         ServerFlags.EtcdListen, ServerFlags.EtcdTls, ServerFlags.EtcdServers,
         ServerFlags.ClusterCidr, ServerFlags.ServiceRange, ServerFlags.AllowedOrigins, ServerFlags.MesosListen,
+        ServerFlags.VolumeBackupTo, ServerFlags.VolumeBackupKeyFile,
         .. LogSettings.Rows,
     ]);
 

@@ -79,13 +79,26 @@ internal static class VolumeCommand
         });
     }
 
-    private static async Task<JsonObject> LastBackupAsync(Cluster cluster, string claim, CancellationToken stop) =>
-        (await cluster.Client.ListAsync(VolumeOperation.Backups, new(cluster.Namespace), stop)).Items
+    private static async Task<JsonObject> LastBackupAsync(Cluster cluster, string claim, CancellationToken stop)
+    {
+        var lasts = (await cluster.Client.ListAsync(VolumeOperation.Backups, new(cluster.Namespace), stop)).Items
             .Select(item => item.ToDocument())
             .Where(backup => backup.Text("spec", "claim") == claim && backup.Text("status", "phase") == "Succeeded")
-            .MaxBy(backup => backup.Text("status", "file"), StringComparer.Ordinal)?.Metadata()
-        ?? throw new CommandException($"claim {claim} has no backup; name another with --backup, from: "
-            + $"controlplane get volumebackups -n {cluster.Namespace}");
+            .OrderByDescending(backup => backup.Text("status", "file"), StringComparer.Ordinal)
+            .DistinctBy(backup => ClaimBackups.OriginOf(backup.Text("status", "file"))).ToList();
+        return lasts switch
+        {
+            [var only] => only.Metadata(),
+            [] => throw new CommandException($"claim {claim} has no backup; name another with --backup, from: "
+                + $"controlplane get volumebackups -n {cluster.Namespace}"),
+            _ => throw new CommandException($"claim {claim} was recreated, so its last backup may lack the earlier "
+                + $"data; choose {string.Join(" or ", lasts.Select(Describe))}"),
+        };
+
+        static string Describe(JsonObject backup) => $"--backup {backup.Text("metadata", "name")} "
+            + $"({ByteSize.Format(backup.Number("status", "copiedBytes") ?? 0)}, "
+            + $"{backup.Text("metadata", "creationTimestamp")})";
+    }
 
     private static Option<string?> NodeOption() =>
         Text("--node", "NODE", "The destination (default: a schedulable node)");

@@ -29,6 +29,7 @@ public sealed class VolumeArchiverTests : IDisposable
             """);
         var directory = FileSyscalls.Open(_scratch["a"], FileSyscalls.DirectoryOnly);
         Assert.Equal(0, FileSyscalls.SetAttribute(directory, "hard", "user.a", [0, 255, 10]));
+        Assert.Equal(0, FileSyscalls.SetAttribute(directory, "d", "user.overlay.opaque", [(byte)'y']));
         var acl = Convert.FromHexString(
             "0200000001000700ffffffff020007004600000004000500ffffffff10000700ffffffff20000500ffffffff");
         Assert.Equal(0, FileSyscalls.SetAttribute(directory, "d", "system.posix_acl_default", acl));
@@ -37,6 +38,7 @@ public sealed class VolumeArchiverTests : IDisposable
         var digest = Copy(_ => { });
         Assert.DoesNotContain("swordfish", File.ReadAllText(_scratch["tar"]));
         Assert.Equal("\0\u00ff\n", FileSyscalls.GetAttribute(_scratch["b/hard"], "user.a"));
+        Assert.Equal("y", FileSyscalls.GetAttribute(_scratch["b/d"], "user.overlay.opaque"));
         Assert.NotNull(FileSyscalls.GetAttribute(_scratch["b/d"], "system.posix_acl_default"));
         Assert.Null(FileSyscalls.GetAttribute(_scratch["b/d/file"], "system.posix_acl_access"));
         await ShellAsync("tar -xpf tar -C gnu");
@@ -75,12 +77,67 @@ public sealed class VolumeArchiverTests : IDisposable
         Assert.Equal(10_000_000_001, new LayerReader(archive).Next()!.SizeBytes);
     }
 
-    private string Copy(Action<int> onRead)
+    [Fact]
+    public async Task The_directory_of_a_hook_gets_the_mode_of_the_root_that_it_replaces()
     {
-        using var archive = File.Create(_scratch["tar"]);
-        var digest = VolumeArchiver.Write(_scratch["a"], archive, onRead);
+        await ShellAsync("mkdir -m 777 a; umask 077; mkdir -p a/db/snapshot/data; ln -s db a/link");
+        Assert.Equal(Copy(_ => { }, "db/snapshot/"), DigestOf("b"));
+        Assert.Equal("b 777 b/data 700 ", await ShellAsync("find b -printf '%p %m '"));
+        foreach (var path in (string[])["link", "link/snapshot", "db/../..", "/tmp", "db\0"])
+        {
+            Assert.Throws<IOException>(() => VolumeArchiver.OpenBelow(_scratch["a"], path));
+        }
+    }
+
+    [Fact]
+    public async Task An_import_stops_at_the_capacity_which_excludes_holes()
+    {
+        await ShellAsync("mkdir a; head -c 8192 /dev/urandom | tee a/1 >a/2; truncate -s 1G a/2");
+        Assert.Equal(Copy(_ => { }, capacityBytes: 16_384), DigestOf("b"));
+        Assert.Contains("exceeds", Assert.Throws<IOException>(() => Copy(_ => { }, capacityBytes: 16_383)).Message);
+    }
+
+    [Fact(Explicit = true)]
+    public void A_very_fragmented_file_keeps_all_its_holes()
+    {
+        const long Extents = 16_500;
+        Directory.CreateDirectory(_scratch["a"]);
+        using (var file = File.OpenHandle(_scratch["a/disk"], FileMode.Create, FileAccess.Write))
+        {
+            for (var i = 1L; i < Extents; i++) RandomAccess.Write(file, "x"u8, i * 8192);
+            RandomAccess.Write(file, "x"u8, 1L << 39);
+            RandomAccess.SetLength(file, 1L << 40);
+        }
+
+        var readBytes = 0L;
+        var digest = Copy(count => Assert.True((readBytes += count) < Extents * 8192), capacityBytes: Extents * 4096);
+        Assert.Equal(digest, DigestOf("b"));
+    }
+
+    [Fact]
+    public void An_attribute_that_the_destination_cannot_store_is_reported()
+    {
+        using var archive = new MemoryStream();
+        var headers = new PaxWriter(archive);
+        var directory = FileSyscalls.Open(_scratch.DirectoryPath, FileSyscalls.DirectoryOnly);
+        var (user, group, _) = FileSyscalls.OwnerOf(directory)!.Value;
+        _ = Native.Close(directory);
+        headers.Begin(
+            new(LayerEntryKind.File, "f") { User = user, Group = group, Attributes = [new("system.x", [1])] });
+        headers.Finish();
         archive.Position = 0;
         using var writer = new LayerWriter(_scratch["b"]) { IsVolume = true };
+        writer.Write(new(archive));
+        Assert.Equal("set system.x on ./f", writer.FirstLoss);
+    }
+
+    private string Copy(Action<int> onRead, string subPath = ".", long? capacityBytes = null)
+    {
+        using var archive = File.Create(_scratch["tar"]);
+        using var top = VolumeArchiver.OpenBelow(_scratch["a"], subPath);
+        var digest = VolumeArchiver.Write($"/proc/self/fd/{top.DangerousGetHandle()}", archive, onRead, _scratch["a"]);
+        archive.Position = 0;
+        using var writer = new LayerWriter(_scratch["b"]) { IsVolume = true, CapacityBytes = capacityBytes };
         writer.Write(new(archive));
         return digest;
     }

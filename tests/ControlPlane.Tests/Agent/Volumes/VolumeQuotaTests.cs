@@ -39,6 +39,14 @@ public sealed class VolumeQuotaTests
         Directory.CreateDirectory($"{restarted.Root}/.c/sub");
         Directory.Move($"{restarted.Root}/.c", $"{restarted.Root}/c");
         Assert.Equal(2, await FillAsync($"{restarted.Ensure(Volume("c", "2Mi"), wasUsed: true)}/sub"));
+        Assert.True(ProjectQuota.IsAssigned($"{restarted.Root}/c"));
+
+        // A volume that left an administrator's project could not be deleted.
+        var capped = new VolumeDirectories(Directory.CreateDirectory($"{data}/capped").FullName);
+        Assert.Equal(0, (await BinaryProcess.RunAsync("chattr", data, null, ["+P", "-p", "42", "capped"])).ExitCode);
+        Directory.CreateDirectory($"{capped.Ensure(Volume("d", "2Mi"), wasUsed: false)}/sub/inner");
+        capped.Remove(Volume("d", "2Mi"));
+        Assert.Empty(capped.Names());
     }
 
     // Returns how many of 8 MiB root can write without CAP_SYS_RESOURCE, as in a container.

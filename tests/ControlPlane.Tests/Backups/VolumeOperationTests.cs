@@ -1,0 +1,183 @@
+using System.IO.Pipelines;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.PersistentVolumes;
+using ControlPlane.Harness;
+using ControlPlane.Platform;
+using ControlPlane.Server.Messages;
+using ControlPlane.Server.Volumes;
+using ControlPlane.Tests.InMemory;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Backups;
+
+public sealed class VolumeOperationTests : IDisposable
+{
+    private const string PodSpec = """
+        {"nodeName": "a", "containers": [{"name": "c", "image": "i",
+          "env": [{"name": "CONTROLPLANE_BACKUP_HOOK", "value": "sync"}],
+          "volumeMounts": [{"name": "d", "mountPath": "/d"}]}],
+         "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}},
+          {"name": "w", "persistentVolumeClaim": {"claimName": "wal"}}]}
+        """;
+
+    private readonly Scratch _scratch = new();
+    private readonly TestApi _api = new();
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _scratch.Dispose();
+
+    // A letter is the claim's UID, and a digit the time. "!" marks a VolumeBackup whose file is gone.
+    [Theory]
+    [InlineData(2, "a1 a2 a3", "a2 a3")]
+    [InlineData(1, "a1 a2 b3", "a2 b3")]
+    [InlineData(2, "a1 a2 b3 b4 c5 c6 c7", "a2 b4 c6 c7")]
+    [InlineData(1, "a9 a1", "a1")]
+    [InlineData(2, "a1! a2 a3! a4", "a2 a3! a4")]
+    public async Task Retention_keeps_the_last_backup_of_each_deleted_claim(int count, string before, string after)
+    {
+        var (stored, files) = StoreBackups(count, before);
+        Assert.Null(await stored.PruneAsync(files[before[^2..]]));
+        Assert.Equal(after, string.Join(' ', _api.All<VolumeBackup>()
+            .Select(backup => backup.Metadata.Name + (File.Exists(_scratch[backup.Status.File!]) ? "" : "!"))));
+        Assert.Equal(after.Split().Count(name => name.Length == 2), Directory.GetFiles(_scratch[stored.Prefix]).Length);
+    }
+
+    [Fact]
+    public async Task A_restore_names_the_newer_file_that_a_restored_cluster_has_forgotten()
+    {
+        var (stored, files) = StoreBackups(7, "a1! a2 a3");
+        Assert.Null(await stored.CheckAsync(files["a2"]));
+        _api.Delete(new(VolumeBackup.Resource, "ns", "a3"));
+        Assert.EndsWith($"--file {files["a3"]}", await stored.CheckAsync(files["a2"]));
+        await FailsAsync(stored.CheckAsync(files["a1"]), $"--file {files["a3"]}");
+    }
+
+    [Fact]
+    public async Task A_backup_is_copied_once_and_prunes_only_after_its_status_is_stored()
+    {
+        var (item, time, steps) = (Backup("b"), new FakeTimeProvider(), new List<string>());
+        var first = new VolumeOperation(item, _api, time, Stop) { OnRejected = _ => steps.Add("rejected") };
+        var running = first.RunAsync(CopyAsync, _ => throw new IOException("the leader crashes"));
+        await AdvanceUntilAsync(() => _api.AttemptedWrites.Count > 5);
+        Assert.False(running.IsCompleted);
+        _api.Reject = (_, _) => null;
+        await AdvanceUntilAsync(() => running.IsCompleted);
+        await Assert.ThrowsAsync<IOException>(() => running);
+        Assert.Equal("Succeeded", _api.Find<VolumeBackup>("ns", "b")!.Status.Phase);
+
+        await new VolumeOperation(item, _api, time, Stop).RunAsync(CopyAsync, Task.FromResult<string?>);
+        Assert.Equal(["copied", "rejected"], steps);
+        Assert.True(_api.Find<VolumeBackup>("ns", "b")!.Status
+            is { Phase: "Succeeded", Message: "f", TotalBytes: 9, CompletionTime: not null });
+
+        Task<JsonObject> CopyAsync()
+        {
+            steps.Add("copied");
+            first.Progress = new(8, 9);
+            _api.Reject = (_, _) => ApiErrors.BadRequest("denied");
+            return Task.FromResult(new JsonObject { ["file"] = "f" });
+        }
+
+        async Task AdvanceUntilAsync(Func<bool> holds) => Assert.True(await Poll.UntilAsync(() =>
+        {
+            time.Advance(TimeSpan.FromSeconds(2));
+            return Task.FromResult(holds());
+        }, TimeSpan.FromMilliseconds(1), TimeSpan.FromSeconds(30), TimeProvider.System, Stop));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_backup_fails_if_a_pod_starts_without_its_hook(bool isGoneAgain)
+    {
+        Create(Pod.Resource, "early", PodSpec);
+        var hooks = new BackupHooks(NewOperation(), "data");
+        await hooks.RunAsync((_, _, _) => Task.CompletedTask);
+        await hooks.GuardAsync(() => Task.FromResult(Create(Pod.Resource, "reader", PodSpec.Replace("HOOK", "X"))));
+        await FailsAsync(hooks.GuardAsync(() =>
+        {
+            var late = Create(Pod.Resource, "late", PodSpec);
+            if (isGoneAgain) _api.Delete(late.Key, new(GracePeriodSeconds: 0));
+            return Task.CompletedTask;
+        }), "pod late started during the backup");
+    }
+
+    [Fact]
+    public async Task A_copy_goes_where_the_pod_can_follow()
+    {
+        foreach (var name in "abc")
+        {
+            Create(Node.Resource, $"{name}", "{}", """{"conditions": [{"type": "Ready", "status": "True"}]}""");
+        }
+
+        var wal = Create(PersistentVolumeClaim.Resource, "wal",
+            """{"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}""");
+        var volume = _api.Create(PersistentVolume.Resource,
+            VolumeDocument.OfDirectory(wal.As<PersistentVolumeClaim>(), new(), "c"));
+        _api.Patch(wal.Key, Parse($$"""{"spec": {"volumeName": "{{volume.Name}}"} }"""));
+        var pod = Create(Pod.Resource, "db-0", PodSpec);
+        var placement = new CopyPlacement(NewOperation(), "data");
+        Assert.Equal("c", (await placement.ChooseAsync(null, excluded: "a")).Metadata.Name);
+        Assert.Equal("a", (await placement.ChooseAsync(null, excluded: "c")).Metadata.Name);
+        Assert.Null(await placement.CheckAsync("c"));
+        Assert.EndsWith("move or restore: wal", await placement.CheckAsync("b"));
+
+        var owner = Create(StatefulSet.Resource, "db", $$"""
+            {"selector": {"matchLabels": {"a": "b"} },
+             "template": {"metadata": {"labels": {"a": "b"} }, "spec": {{PodSpec}} } }
+            """);
+        _api.Patch(pod.Key, Parse($$"""
+            {"metadata": {"ownerReferences": [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db",
+              "uid": "{{owner.Uid}}", "controller": true}]} }
+            """));
+        await FailsAsync(placement.ChooseAsync(null, excluded: "a"), "has nodeName: a");
+        await FailsAsync(placement.ChooseAsync("b"), "has nodeName: a");
+    }
+
+    [Fact]
+    public Task A_download_that_goes_silent_times_out() => Assert.ThrowsAsync<TimeoutException>(
+        () => StreamPipe.CountAsync(new Pipe().Reader.AsStream(), _ => { },
+            input => input.CopyToAsync(Stream.Null, Stop), Stop, TimeSpan.FromMilliseconds(1)));
+
+    private (ClaimBackups Stored, Dictionary<string, string> Files) StoreBackups(int retained, string names)
+    {
+        var stored = new ClaimBackups(new(_api, Stop), new(_scratch.DirectoryPath, [], retained),
+            _api.Find<Namespace>(null, "ns")!, "data", Stop);
+        var files = new Dictionary<string, string>();
+        Directory.CreateDirectory(_scratch[stored.Prefix]);
+        foreach (var name in names.Split())
+        {
+            var file = files[name[..2]] = stored.FileOf(DateTimeOffset.UnixEpoch.AddDays(name[1]), name[..1]);
+            if (name.Length == 2) File.WriteAllText(_scratch[file], "");
+            Backup(name[..2], $$"""{"phase": "Succeeded", "file": "{{file}}"}""");
+        }
+
+        return (stored, files);
+    }
+
+    private VolumeOperation NewOperation() => new(Backup("b"), _api, TimeProvider.System, Stop);
+
+    private ResourceObject Backup(string name, string status = "null") =>
+        Create(VolumeBackup.Resource, name, """{"claim": "data"}""", status);
+
+    private ResourceObject Create(ResourceDescriptor resource, string name, string spec, string status = "null") =>
+        _api.Create(resource, Parse($$"""
+            {"apiVersion": "{{resource.Kind.ApiVersion}}", "kind": "{{resource.Kind.Kind}}",
+             "metadata": {"name": "{{name}}"}, "spec": {{spec}}, "status": {{status}} }
+            """));
+
+    private static async Task FailsAsync(Task task, string cause) =>
+        Assert.Contains(cause, (await Assert.ThrowsAsync<CommandException>(() => task)).Message);
+
+    private static JsonObject Parse(string json) => JsonNode.Parse(json)!.AsObject();
+}
