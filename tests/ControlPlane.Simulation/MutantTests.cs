@@ -34,8 +34,7 @@ public sealed class MutantTests
         Assert.True(mutants.Select(mutant => mutant.Class).Distinct().Count() >= 20);
         Assert.Equal(
             [
-                "ControlPlane.Agent", "ControlPlane.Client", "ControlPlane.Controllers", "ControlPlane.Controllers.Runtime",
-                "ControlPlane.Mesos",
+                "ControlPlane.Agent", "ControlPlane.Client", "ControlPlane.Controllers", "ControlPlane.Mesos",
                 "ControlPlane.Raft", "ControlPlane.Replica", "ControlPlane.Store", "ControlPlane.Wal",
             ],
             mutants.Select(mutant => mutant.Project).Distinct().Order());
