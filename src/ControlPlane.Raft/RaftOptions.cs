@@ -48,8 +48,13 @@ public sealed record RaftOptions
     public long UncommittedBytesMax { get; init; } = 64 << 20;
 
     /// <summary>
-    /// The maximum in-memory log size retained for followers that are catching up after a snapshot. If too low, a
+    /// The maximum log size retained for followers that are catching up after a snapshot. If too low, a
     /// follower under constant writes needs one snapshot after another and never catches up.
     /// </summary>
     public long CatchUpBytesMax { get; init; } = 256 << 20;
+
+    /// <summary>
+    /// The size of the applied entries that stay in memory. The driver loads older ones for a follower that needs them.
+    /// </summary>
+    public long CachedBytesMax { get; init; } = 512 << 10;
 }

@@ -88,7 +88,7 @@ public sealed record ReplicaOptions
 
     /// <summary>
     /// The applied bytes that trigger a snapshot, or half the size of the last snapshot if that is more. Entries since
-    /// the last snapshot stay in memory and are replayed at startup.
+    /// the last snapshot are replayed at startup.
     /// </summary>
     public long SnapshotBytes { get; init; } = 16 << 20;
 
@@ -99,7 +99,7 @@ public sealed record ReplicaOptions
     public int KeptEntries { get; init; } = 5_000;
 
     /// <summary>
-    /// The size limit for the entries retained in memory before a snapshot. If too low, followers need a snapshot after
+    /// The size limit for the entries retained before a snapshot. If too low, followers need a snapshot after
     /// every short pause.
     /// </summary>
     public long KeptBytes { get; init; } = 8 << 20;
@@ -118,7 +118,7 @@ public sealed record ReplicaOptions
     public TimeSpan? HistoryDuration { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// The limit on the estimated memory for old revisions on this member. Above it, the oldest are discarded early.
+    /// The limit on the estimated size of old revisions on this member. Above it, the oldest are discarded early.
     /// </summary>
     public long HistoryBytes { get; init; } = StoreState.DefaultHistoryBytesMax;
 

@@ -38,7 +38,7 @@ public sealed record Record(
     /// Returns this record, or a copy if its bytes are a small slice of a larger array. Otherwise a log entry, frame or
     /// snapshot part would stay in memory as long as any record that came from it.
     /// </summary>
-    internal Record WithOwnBytes()
+    public Record WithOwnBytes()
     {
         if (HeldBytes(Value) <= (2 * DataBytes) + ForeignBytesMax
             && HeldBytes(Key) <= (2 * DataBytes) + ForeignBytesMax)

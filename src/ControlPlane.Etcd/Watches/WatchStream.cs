@@ -280,11 +280,11 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         if (hub.TrySync(watch)) return;
         var view = hub.Store.Latest;
         var outcome = view.ReadChanges(watch.Cursor, ChangesPerRead);
-        if (outcome is ChangesOutcome.Compacted)
+        if (outcome is ChangesOutcome.Compacted(var floor))
         {
             // Report the oldest available change, not the oldest state. At a snapshot's floor the state exists, but its
-            // changes do not.
-            CancelCompacted(watch, view.OldestChange, frames);
+            // changes do not. If the cursor is within history, the archive is unreadable up to the reported floor.
+            CancelCompacted(watch, watch.Cursor.Next < view.OldestChange ? view.OldestChange : floor.Next, frames);
             return;
         }
 

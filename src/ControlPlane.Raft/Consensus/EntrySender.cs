@@ -1,3 +1,4 @@
+using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Messages;
 using ControlPlane.Raft.Replication;
 using ControlPlane.Raft.Steps;
@@ -31,12 +32,28 @@ internal sealed class EntrySender(RaftNode node)
         TrySend(peer, sendIfEmpty: true, effects);
     }
 
+    /// <summary>
+    /// Sends loaded entries if the follower still needs them. They are committed, so a load of an earlier term is
+    /// valid too. If they are unreadable, sends a snapshot once the driver has taken one that covers the first.
+    /// </summary>
+    public void SendLoaded(Progress peer, Input.Loaded loaded, Effects effects)
+    {
+        peer.EndLoad(hasFailed: loaded.Entries.Count == 0);
+        if (peer.MaySend && peer.Next == loaded.Load.From)
+        {
+            if (loaded.Entries.Count > 0) TrySend(peer, sendIfEmpty: false, effects, loaded.Entries);
+            else if (node.Snapshot.Index >= peer.Next) SendSnapshot(peer, effects);
+        }
+
+        SendEntries(peer, effects);
+    }
+
     /// <summary>Sends one append, or starts a snapshot if the follower's next entry is compacted.</summary>
     /// <param name="sendIfEmpty">
     /// True to send an append even without entries, as a probe or to carry the commit index.
     /// </param>
     /// <returns>True if an append was sent.</returns>
-    public bool TrySend(Progress peer, bool sendIfEmpty, Effects effects)
+    public bool TrySend(Progress peer, bool sendIfEmpty, Effects effects, IReadOnlyList<Entry>? loaded = null)
     {
         if (!peer.MaySend) return false;
         var previous = new LogIndex(peer.Next.Value - 1);
@@ -47,7 +64,7 @@ internal sealed class EntrySender(RaftNode node)
         }
 
         // While the follower's match index is unknown, unsent entries serve as the probe.
-        var entries = node.Log.Slice(peer.Next, node.Log.LastIndex, node.Options.AppendSizeBytesMax);
+        var entries = loaded ?? SliceOrLoad(peer, effects);
         if (entries.Count == 0 && !sendIfEmpty) return false;
         effects.Messages.Add(new Append(node.Self, peer.Peer, node.Term, previous, previousTerm, entries, node.Commit));
         peer.SentCommit = node.Commit;
@@ -73,6 +90,21 @@ internal sealed class EntrySender(RaftNode node)
         {
             SendSnapshot(peer, effects);
         }
+    }
+
+    // Returns no entries if they are evicted. They are loaded once a probe has found where the logs match.
+    private IReadOnlyList<Entry> SliceOrLoad(Progress peer, Effects effects)
+    {
+        var sizeBytesMax = node.Options.AppendSizeBytesMax;
+        if (peer.Next > node.Log.EvictedTo) return node.Log.Slice(peer.Next, node.Log.LastIndex, sizeBytesMax);
+        if (peer.State == ProgressState.Replicate && peer.TryBeginLoad())
+        {
+            // Include cached entries. They may be evicted during the load, and the follower would never reach them.
+            var count = node.Log.CountWithin(peer.Next, node.Applied, sizeBytesMax);
+            effects.Loads.Add(new EntryLoad(peer.Peer, peer.Next, count));
+        }
+
+        return [];
     }
 
     private void SendSnapshot(Progress peer, Effects effects)

@@ -165,6 +165,11 @@ internal sealed class LeaderTerm
 
     public void SnapshotSent(ReplicaId target, bool delivered) => ProgressOf(target)?.EndSnapshot(delivered);
 
+    public void Loaded(Input.Loaded loaded, Effects effects)
+    {
+        if (ProgressOf(loaded.Load.Peer) is { } peer) _sender.SendLoaded(peer, loaded, effects);
+    }
+
     public void Unreachable(ReplicaId target) => ProgressOf(target)?.OnUnreachable();
 
     /// <summary>

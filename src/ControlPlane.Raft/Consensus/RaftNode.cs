@@ -51,7 +51,12 @@ public sealed class RaftNode
         var start = logBase ?? snapshot;
         Invariant.That(start.Index <= snapshot.Index);
         Log = new RaftLog(start.Index, start.Term, start.Configuration);
-        foreach (var entry in entries) Log.Append(entry);
+        foreach (var entry in entries)
+        {
+            Log.Append(entry);
+            if (entry.Index <= snapshot.Index) Log.OnApplied(entry, options.CachedBytesMax);
+        }
+
         Invariant.That(Log.LastIndex >= snapshot.Index);
         Writes = new WriteTracker(Log.LastIndex);
         Commit = snapshot.Index;
@@ -85,9 +90,6 @@ public sealed class RaftNode
 
     /// <summary>The index of the last compacted entry.</summary>
     public LogIndex CompactedTo => Log.Base;
-
-    /// <summary>The size of the uncompacted entries, all of which are in memory.</summary>
-    public long LogSizeBytes => Log.SizeBytes;
 
     /// <summary>The latest snapshot. It is sent to followers that are too far behind.</summary>
     public SnapshotMetadata Snapshot { get; private set; }
@@ -178,6 +180,9 @@ public sealed class RaftNode
                 break;
             case Input.SnapshotSent(var peer, var delivered):
                 LeaderTerm?.SnapshotSent(peer, delivered);
+                break;
+            case Input.Loaded loaded:
+                LeaderTerm?.Loaded(loaded, effects);
                 break;
             case Input.Unreachable(var peer):
                 LeaderTerm?.Unreachable(peer);
@@ -559,6 +564,7 @@ public sealed class RaftNode
             var entry = Log[Applied];
             effects.Committed.Add(entry);
             LeaderTerm?.OnCommitted(entry);
+            Log.OnApplied(entry, Options.CachedBytesMax);
         }
     }
 

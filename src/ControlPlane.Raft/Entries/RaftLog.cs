@@ -2,22 +2,22 @@ using ControlPlane.Raft.Membership;
 
 namespace ControlPlane.Raft.Entries;
 
-/// <summary>The in-memory log: all entries after the compaction point.</summary>
-/// <remarks>
-/// Entries share their bytes with the store, so retaining a few thousand beyond the snapshot is cheap, and lets slow
-/// followers catch up without a snapshot.
-/// </remarks>
+/// <summary>The entries after the compaction point.</summary>
+/// <remarks>Of an evicted command, only the term and the size are in memory. The driver's log has the rest.</remarks>
 internal sealed class RaftLog
 {
-    private readonly List<Entry> _entries = [];
+    private readonly List<Slot> _entries = [];
 
     // Configurations in ascending order of the index at which they take effect. The first applies at the base.
     // Truncated and compacted together with the entries.
     private readonly List<(LogIndex Index, Configuration Configuration)> _configurations = [];
 
+    // The size of the applied entries after EvictedTo.
+    private long _cachedBytes;
+
     public RaftLog(LogIndex baseIndex, Term baseTerm, Configuration configuration)
     {
-        Base = baseIndex;
+        Base = EvictedTo = baseIndex;
         BaseTerm = baseTerm;
         _configurations.Add((baseIndex, configuration));
     }
@@ -27,11 +27,14 @@ internal sealed class RaftLog
 
     public Term BaseTerm { get; private set; }
 
+    /// <summary>All entries after this index are in memory. At least <see cref="Base"/>.</summary>
+    public LogIndex EvictedTo { get; private set; }
+
     public LogIndex LastIndex => new(Base.Value + (ulong)_entries.Count);
 
     public Term LastTerm => _entries.Count == 0 ? BaseTerm : _entries[^1].Term;
 
-    /// <summary>Total size of the entries in memory, in bytes.</summary>
+    /// <summary>Total size of the entries, including evicted ones, in bytes.</summary>
     public long SizeBytes { get; private set; }
 
     /// <summary>The latest configuration in the log, committed or not (Raft §6).</summary>
@@ -40,21 +43,18 @@ internal sealed class RaftLog
     /// <summary>The index at which <see cref="Configuration"/> took effect.</summary>
     public LogIndex ConfigurationIndex => _configurations[^1].Index;
 
-    public Entry this[LogIndex index]
-    {
-        get
-        {
-            Invariant.That(index > Base && index <= LastIndex);
-            return _entries[(int)(index.Value - Base.Value - 1)];
-        }
-    }
+    public Entry this[LogIndex index] =>
+        Find(index) ?? throw new InvariantViolationException($"entry {index} is evicted");
+
+    /// <summary>Returns an uncompacted entry, or null if it is an evicted command.</summary>
+    public Entry? Find(LogIndex index) => _entries[PositionOf(index)].Entry;
 
     /// <summary>Returns the term of an entry, or null if the index is compacted or past the end.</summary>
     public Term? TermAt(LogIndex index)
     {
         if (index == Base) return BaseTerm;
         if (index < Base || index > LastIndex) return null;
-        return this[index].Term;
+        return _entries[PositionOf(index)].Term;
     }
 
     /// <summary>Returns the configuration in effect at an uncompacted index.</summary>
@@ -84,7 +84,7 @@ internal sealed class RaftLog
     {
         Invariant.That(entry.Index == LastIndex.Next);
         Invariant.That(entry.Term >= LastTerm);
-        _entries.Add(entry);
+        _entries.Add(new Slot(entry.Term, entry.SizeBytes, entry));
         SizeBytes += entry.SizeBytes;
         if (entry.Kind == EntryKind.Configuration) _configurations.Add((entry.Index, entry.Configuration!));
     }
@@ -100,6 +100,13 @@ internal sealed class RaftLog
         _configurations.RemoveAll(held => held.Index >= index && held.Index > Base);
     }
 
+    /// <summary>Evicts the oldest applied entries beyond the limit. Call it for each applied entry, in order.</summary>
+    public void OnApplied(Entry entry, long cachedBytesMax)
+    {
+        _cachedBytes += entry.SizeBytes;
+        while (_cachedBytes > cachedBytesMax) EvictNext();
+    }
+
     /// <summary>Discards entries up to and including <paramref name="index"/>.</summary>
     public void CompactTo(LogIndex index)
     {
@@ -107,6 +114,7 @@ internal sealed class RaftLog
         var term = TermAt(index);
         Invariant.That(term is not null);
         var configuration = ConfigurationAt(index);
+        while (EvictedTo < index) EvictNext();
         Remove(0, (int)(index.Value - Base.Value));
         _configurations.RemoveAll(held => held.Index <= index);
         _configurations.Insert(0, (index, configuration));
@@ -117,10 +125,25 @@ internal sealed class RaftLog
     public void ResetTo(SnapshotMetadata snapshot)
     {
         _entries.Clear();
-        SizeBytes = 0;
+        (SizeBytes, _cachedBytes, EvictedTo) = (0, 0, snapshot.Index);
         _configurations.Clear();
         _configurations.Add((snapshot.Index, snapshot.Configuration));
         (Base, BaseTerm) = (snapshot.Index, snapshot.Term);
+    }
+
+    private int PositionOf(LogIndex index)
+    {
+        Invariant.That(index > Base && index <= LastIndex);
+        return (int)(index.Value - Base.Value - 1);
+    }
+
+    private void EvictNext()
+    {
+        EvictedTo = EvictedTo.Next;
+        var position = PositionOf(EvictedTo);
+        var slot = _entries[position];
+        _cachedBytes -= slot.SizeBytes;
+        if (slot.Entry!.Kind == EntryKind.Command) _entries[position] = slot with { Entry = null };
     }
 
     private void Remove(int start, int count)
@@ -135,6 +158,14 @@ internal sealed class RaftLog
     public IReadOnlyList<Entry> Slice(LogIndex from, LogIndex through, int sizeBytesMax)
     {
         if (from > through) return [];
+        var entries = new Entry[CountWithin(from, through, sizeBytesMax)];
+        for (var i = 0; i < entries.Length; i++) entries[i] = this[new LogIndex(from.Value + (ulong)i)];
+        return entries;
+    }
+
+    /// <summary>Returns the length of a <see cref="Slice"/>. The entries may be evicted.</summary>
+    public int CountWithin(LogIndex from, LogIndex through, int sizeBytesMax)
+    {
         var start = (int)(from.Value - Base.Value - 1);
         var end = start;
         var last = (int)(through.Value - Base.Value - 1);
@@ -146,7 +177,7 @@ internal sealed class RaftLog
             end++;
         }
 
-        return _entries.GetRange(start, end - start);
+        return end - start;
     }
 
     /// <summary>
@@ -156,7 +187,9 @@ internal sealed class RaftLog
     public (LogIndex Index, Term Term) FindConflictByTerm(LogIndex index, Term term)
     {
         var candidate = index > LastIndex ? LastIndex : index;
-        while (candidate > Base && this[candidate].Term > term) candidate = new(candidate.Value - 1);
+        while (candidate > Base && _entries[PositionOf(candidate)].Term > term) candidate = new(candidate.Value - 1);
         return candidate >= Base ? (candidate, TermAt(candidate)!.Value) : (candidate, Term.Zero);
     }
+
+    private readonly record struct Slot(Term Term, int SizeBytes, Entry? Entry);
 }

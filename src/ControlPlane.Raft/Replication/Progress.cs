@@ -20,6 +20,8 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     private readonly Queue<(LogIndex Last, int SizeBytes)> _window = new();
     private long _windowBytes;
     private bool _isProbeSent;
+    private bool _isLoading;
+    private int _loadBackoffTicks;
     private int _inactiveTicks = options.ElectionTicks;
 
     public ReplicaId Peer { get; } = peer;
@@ -50,7 +52,22 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     /// </summary>
     public LogIndex? CatchUpFrom { get; private set; }
 
-    public void Tick() => _inactiveTicks = Math.Min(_inactiveTicks + 1, options.ElectionTicks);
+    public void Tick()
+    {
+        _inactiveTicks = Math.Min(_inactiveTicks + 1, options.ElectionTicks);
+        if (_loadBackoffTicks > 0) _loadBackoffTicks--;
+    }
+
+    /// <summary>Returns false if a load is in flight or has failed recently.</summary>
+    public bool TryBeginLoad()
+    {
+        if (_isLoading || _loadBackoffTicks > 0) return false;
+        _isLoading = true;
+        return true;
+    }
+
+    public void EndLoad(bool hasFailed) =>
+        (_isLoading, _loadBackoffTicks) = (false, hasFailed ? options.ElectionTicks : 0);
 
     public void MarkActive() => _inactiveTicks = 0;
 

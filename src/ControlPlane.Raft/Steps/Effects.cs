@@ -36,7 +36,10 @@ public sealed class Effects
 
     public List<Response> Responses { get; } = [];
 
-    public bool IsEmpty => WriteNumber == 0 && Messages.Count == 0 && Committed.Count == 0 && Responses.Count == 0;
+    public List<EntryLoad> Loads { get; } = [];
+
+    public bool IsEmpty =>
+        WriteNumber == 0 && Messages.Count == 0 && Committed.Count == 0 && Responses.Count == 0 && Loads.Count == 0;
 
     public void Clear()
     {
@@ -47,5 +50,6 @@ public sealed class Effects
         Messages.Clear();
         Committed.Clear();
         Responses.Clear();
+        Loads.Clear();
     }
 }

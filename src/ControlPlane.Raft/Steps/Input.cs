@@ -40,6 +40,9 @@ public abstract record Input
     /// </summary>
     public sealed record SnapshotTaken(SnapshotMetadata Snapshot, LogIndex CompactTo) : Input;
 
+    /// <summary>Completes a load. <paramref name="Entries"/> is empty if they cannot be read.</summary>
+    public sealed record Loaded(EntryLoad Load, IReadOnlyList<Entry> Entries) : Input;
+
     /// <summary>Reports that the snapshot transfer to <paramref name="Peer"/> has finished or failed.</summary>
     public sealed record SnapshotSent(ReplicaId Peer, bool Delivered) : Input;
 

@@ -23,7 +23,7 @@ internal sealed class FrameReader(Stream stream)
         }
 
         // Decoded entries are slices of this array.
-        var payload = EntryArrays.New(Frame.PayloadSizeOf(_buffer.AsSpan(_start)));
+        var payload = GC.AllocateUninitializedArray<byte>(Frame.PayloadSizeOf(_buffer.AsSpan(_start)));
         var header = _buffer.AsMemory(_start, Frame.HeaderSizeBytes);
         var here = Math.Min(payload.Length, _end - _start - Frame.HeaderSizeBytes);
         _buffer.AsSpan(_start + Frame.HeaderSizeBytes, here).CopyTo(payload);

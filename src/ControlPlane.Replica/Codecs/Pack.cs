@@ -43,15 +43,6 @@ internal static class Pack
 
     public static byte[] Write<T>(T value, Writing<T> writing) => WriteToScratch(value, writing).ToArray();
 
-    /// <summary>Encodes a value into an array allocated for a log entry.</summary>
-    public static byte[] WriteForEntry<T>(T value, Writing<T> writing)
-    {
-        var written = WriteToScratch(value, writing);
-        var payload = EntryArrays.New(written.Length);
-        written.CopyTo(payload);
-        return payload;
-    }
-
     // Use a thread-local buffer. Encoding a 1 MB proposal would otherwise discard a dozen intermediate arrays.
     private static ReadOnlySpan<byte> WriteToScratch<T>(T value, Writing<T> writing)
     {

@@ -21,7 +21,7 @@ internal static class ProposalCodec
     /// <param name="oldestOpen">Must not exceed the lowest sequence number in <paramref name="proposals"/>.</param>
     public static byte[] Encode(
         MemberId origin, ulong incarnation, ulong oldestOpen, IReadOnlyList<NumberedCommand> proposals) =>
-        Pack.WriteForEntry((origin, incarnation, oldestOpen, proposals), Write);
+        Pack.Write((origin, incarnation, oldestOpen, proposals), Write);
 
     /// <summary>Decodes the proposals, in order.</summary>
     /// <exception cref="InvalidDataException">The payload is invalid.</exception>

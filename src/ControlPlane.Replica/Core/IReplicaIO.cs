@@ -2,6 +2,7 @@ using ControlPlane.Raft;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Raft.Messages;
+using ControlPlane.Raft.Steps;
 using ControlPlane.Replica.Messages;
 using ControlPlane.Store.States;
 
@@ -15,6 +16,9 @@ internal interface IReplicaIO
 {
     /// <summary>Persists writes in call order. Completes with <see cref="ReplicaInput.Durable"/>.</summary>
     void Persist(LogWrite write);
+
+    /// <summary>Reads entries from the WAL. Completes with <see cref="ReplicaInput.EntriesLoaded"/>.</summary>
+    void LoadEntries(EntryLoad load);
 
     /// <summary>
     /// Returns true if proposals should wait for a larger batch because the CPUs are saturated (ADR 16). In that case

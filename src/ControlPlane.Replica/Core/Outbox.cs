@@ -1,4 +1,5 @@
 using ControlPlane.Raft.Messages;
+using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Core;
 
@@ -10,6 +11,17 @@ internal static class Outbox
 {
     // An iteration sends few messages per peer. A longer search would cost more than it saves.
     private const int LookAheadMax = 16;
+
+    /// <summary>Sends the messages of one iteration, except for superseded ones.</summary>
+    public static void Send(List<Message> messages, IReplicaIO io)
+    {
+        for (var i = 0; i < messages.Count; i++)
+        {
+            if (IsSuperseded(messages, i)) continue;
+            if (messages[i] is InstallSnapshot install) io.SendSnapshot(install);
+            else io.Send(new PeerMessage.Consensus(messages[i]));
+        }
+    }
 
     /// <param name="messages">The messages of one iteration, in order.</param>
     public static bool IsSuperseded(List<Message> messages, int index)

@@ -2,7 +2,6 @@ using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
-using ControlPlane.Raft.Messages;
 using ControlPlane.Raft.Steps;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Messages;
@@ -98,9 +97,6 @@ internal sealed class ReplicaCore
     /// <summary>Returns a lease's remaining TTL by this member's count. Thread-safe.</summary>
     public TimeSpan? LeaseRemaining(LeaseId lease) => _leases.Remaining(lease);
 
-    /// <summary>The size of the in-memory log entries. Thread-safe.</summary>
-    public long LogSizeBytes => _node.LogSizeBytes;
-
     public int PendingProposalCount => _proposals.Count;
 
     /// <summary>Runs one iteration. Ticks must come last in <paramref name="inputs"/>.</summary>
@@ -170,6 +166,10 @@ internal sealed class ReplicaCore
                 break;
             case ReplicaInput.SnapshotSent(var peer, var delivered):
                 _node.Step(new Input.SnapshotSent(peer, delivered), _effects);
+                break;
+            case ReplicaInput.EntriesLoaded(var load, var entries):
+                if (entries.Count == 0 && load.From > _node.Snapshot.Index) _snapshots.Request();
+                _node.Step(new Input.Loaded(load, entries), _effects);
                 break;
             case ReplicaInput.PeerLost(var peer):
                 _node.Step(new Input.Unreachable(peer), _effects);
@@ -422,21 +422,12 @@ internal sealed class ReplicaCore
                     [.. _effects.Entries]));
         }
 
-        Send(_effects.Messages);
+        Outbox.Send(_effects.Messages, _io);
+        foreach (var load in _effects.Loads) _io.LoadEntries(load);
         Apply();
         HandleResponses([.. _effects.Responses]);
         _effects.Clear();
         _submittedBatches.Clear();
-    }
-
-    private void Send(List<Message> messages)
-    {
-        for (var i = 0; i < messages.Count; i++)
-        {
-            if (Outbox.IsSuperseded(messages, i)) continue;
-            if (messages[i] is InstallSnapshot install) _io.SendSnapshot(install);
-            else _io.Send(new PeerMessage.Consensus(messages[i]));
-        }
     }
 
     private void Apply()

@@ -1,5 +1,6 @@
 using ControlPlane.Raft;
 using ControlPlane.Raft.Entries;
+using ControlPlane.Raft.Steps;
 using ControlPlane.Replica.Messages;
 using ControlPlane.Store.States;
 
@@ -48,6 +49,9 @@ internal abstract record ReplicaInput
     public sealed record SnapshotNotSaved : ReplicaInput;
 
     public sealed record SnapshotReceived(ReceivedSnapshot Snapshot) : ReplicaInput;
+
+    /// <inheritdoc cref="Input.Loaded"/>
+    public sealed record EntriesLoaded(EntryLoad Load, IReadOnlyList<Entry> Entries) : ReplicaInput;
 
     public sealed record SnapshotSent(ReplicaId Peer, bool Delivered) : ReplicaInput;
 

@@ -21,6 +21,9 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
 
     public StoreView View => store.View;
 
+    /// <inheritdoc cref="StoreState.SetHistoryChunkCapacity"/>
+    public void SetHistoryChunkCapacity(int capacity) => store.SetHistoryChunkCapacity(capacity);
+
     /// <summary>The leases that entries have changed since the last <see cref="ClearTouchedLeases"/>.</summary>
     public IReadOnlyList<LeaseId> TouchedLeases => _touchedLeases;
 

@@ -3,8 +3,7 @@ using ControlPlane.Raft;
 namespace ControlPlane.Replica.Core;
 
 /// <summary>
-/// Decides when to take a snapshot and how many entries to retain before it. The retained log stays in memory and is
-/// reloaded at startup.
+/// Decides when to take a snapshot and how many entries to retain before it. The retained log is read at startup.
 /// </summary>
 internal sealed class SnapshotPolicy(ReplicaCoreOptions options)
 {
@@ -20,6 +19,7 @@ internal sealed class SnapshotPolicy(ReplicaCoreOptions options)
     private long _appliedBytesSince;
     private long _lastSizeBytes;
     private bool _isSaving;
+    private bool _isRequested;
 
     /// <summary>
     /// True if a snapshot should be taken. Waiting for half the last snapshot's size keeps snapshot I/O at about twice
@@ -27,8 +27,11 @@ internal sealed class SnapshotPolicy(ReplicaCoreOptions options)
     /// </summary>
     public bool IsDue => !_isSaving
         && (
-            options.TakeSnapshotRequest() || _appliedEntriesSince >= options.SnapshotEntries
+            options.TakeSnapshotRequest() || _isRequested || _appliedEntriesSince >= options.SnapshotEntries
                 || _appliedBytesSince >= Math.Max(options.SnapshotBytes, _lastSizeBytes / 2));
+
+    /// <summary>Makes a snapshot due, unless one is being saved.</summary>
+    public void Request() => _isRequested = !_isSaving;
 
     public void OnApplied(LogIndex index, long sizeBytes)
     {
@@ -51,12 +54,13 @@ internal sealed class SnapshotPolicy(ReplicaCoreOptions options)
     public void Restart()
     {
         _steps.Clear();
+        _isRequested = false;
         (_appliedEntriesSince, _appliedBytesSince) = (0, 0);
     }
 
     public void OnSaveStarted()
     {
-        _isSaving = true;
+        (_isSaving, _isRequested) = (true, false);
         (_appliedEntriesSince, _appliedBytesSince) = (0, 0);
     }
 

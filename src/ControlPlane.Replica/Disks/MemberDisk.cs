@@ -2,6 +2,7 @@ using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
+using ControlPlane.Raft.Steps;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Snapshots;
@@ -50,10 +51,7 @@ internal sealed class MemberDisk(
         {
             foreach (var entry in log.Read(next, log.Last.Index + 1, ReadSizeBytesMax))
             {
-                entries.Add(
-                    EntryCodec.DecodePayload(
-                        new Term(entry.Term), new LogIndex(entry.Index), entry.Kind,
-                        Encryption.Open(entry.Index, entry.Payload)));
+                entries.Add(Decode(entry));
                 Encryption.Observe(entries[^1].Configuration);
                 next = entry.Index + 1;
             }
@@ -62,6 +60,27 @@ internal sealed class MemberDisk(
         var hardState = new Raft.HardState(
             new Term(log.HardState.Term), log.HardState.Vote == 0 ? null : new ReplicaId(log.HardState.Vote));
         return new RecoveredState(hardState, mark, logBase, entries, state);
+    }
+
+    /// <summary>Reads applied entries, or reports why it cannot and returns none. Thread-safe.</summary>
+    public IReadOnlyList<Entry> Load(EntryLoad load, Action<Exception> onFailure)
+    {
+        try
+        {
+            var from = load.From.Value;
+            return [.. storage.Log.Read(from, from + (ulong)load.Count, long.MaxValue).Select(Decode)];
+        }
+        catch (ArgumentOutOfRangeException)
+        {
+            // Compacted since the request, or purged by a key rotation. A snapshot covers them.
+            return [];
+        }
+        catch (Exception problem) when (problem is IOException or DamagedException or InvalidDataException
+            or UnusableDataDirectoryException)
+        {
+            onFailure(problem);
+            return [];
+        }
     }
 
     /// <summary>Appends to the WAL without syncing.</summary>
@@ -143,6 +162,9 @@ internal sealed class MemberDisk(
             throw new InvalidDataException(missingKey.Message, missingKey);
         }
     });
+
+    private Entry Decode(LogEntry entry) => EntryCodec.DecodePayload(
+        new Term(entry.Term), new LogIndex(entry.Index), entry.Kind, Encryption.Open(entry.Index, entry.Payload));
 
     private (SnapshotMetadata, ReplicaState)? RecoverSnapshot()
     {

@@ -3,8 +3,10 @@ using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Raft.Messages;
+using ControlPlane.Raft.Steps;
 using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Disks;
+using ControlPlane.Replica.Histories;
 using ControlPlane.Replica.Messages;
 using ControlPlane.Replica.Peers;
 using ControlPlane.Store.States;
@@ -32,6 +34,7 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
     private readonly PeerAllowList _allowList;
     private readonly Action<string> _expel;
     private readonly DiskThread _diskThread;
+    private readonly ArchiveThread _archive;
     private readonly Action<ReplicaInput> _post;
     private readonly Action<ReplicaInput> _tryPost;
     private volatile IReadOnlyList<MemberStatus> _members = [];
@@ -56,6 +59,7 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
         (_post, _tryPost, _expel) = (post, tryPost, expel);
         _leading = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         View = new Published<StoreView>(view);
+        _archive = new ArchiveThread(options, () => View.Value);
         Leadership = new Published<Leadership>(
             new Leadership(new MemberId(node.Self.Value), null, (long)node.Term.Value, IsReady: false));
     }
@@ -71,6 +75,18 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
     public IReadOnlyList<MemberStatus> Members => _members;
 
     public void Persist(LogWrite write) => _diskThread.Write(write);
+
+    public void LoadEntries(EntryLoad load)
+    {
+        // Started here, because the quorum may need this follower while the thread pool is overloaded.
+        var loading = DedicatedThread.RunAsync("raft-load", () =>
+        {
+            var entries = Disk.Load(load, problem => _options.Logger.LogError(
+                "peer {Peer} gets a snapshot, because the log is unreadable: {Problem}", load.Peer, problem.Message));
+            _post(new ReplicaInput.EntriesLoaded(load, entries));
+        });
+        InBackground(() => loading);
+    }
 
     public bool TryDeferFlush()
     {
@@ -194,6 +210,7 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
     /// <summary>Called by the loop after each tick.</summary>
     public void Tick()
     {
+        _archive.Poll();
         if (++_ticks % PingTicks != 0) return;
         foreach (var (peer, link) in _links) link.PingIfIdle(new PeerMessage.Ping(_node.Self, peer));
     }
@@ -204,6 +221,7 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
         foreach (var link in _links.Values) await link.DisposeAsync();
         await Task.WhenAll(_background.Keys);
         PartialSnapshots.Dispose();
+        _archive.Dispose();
         _leading.Dispose();
         _stopping.Dispose();
     }

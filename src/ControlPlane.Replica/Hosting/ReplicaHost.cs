@@ -132,9 +132,6 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     /// <inheritdoc cref="Reencryption.KeyId"/>
     public string? EncryptedWith => _reencryption.KeyId;
 
-    /// <summary>The size of the in-memory log entries. It grows until a snapshot is saved.</summary>
-    public long LogSizeBytes => _core.LogSizeBytes;
-
     public MemberState State
     {
         get

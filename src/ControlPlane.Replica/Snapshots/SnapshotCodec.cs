@@ -311,27 +311,12 @@ internal static class SnapshotCodec
     private static void WriteRecords(PoolingArrayBufferWriter<byte> buffer, List<Record> records)
     {
         var writer = new MessagePackWriter(buffer);
-        Pack.WriteList(ref writer, records, static (ref MessagePackWriter w, Record record) =>
-        {
-            w.WriteArrayHeader(6);
-            w.Write(record.Key.Span);
-            w.Write(record.Value.Span);
-            w.Write(record.Created.Value);
-            w.Write(record.Modified.Value);
-            w.Write(record.Version);
-            w.Write(record.Lease.Value);
-        });
+        Pack.WriteList(ref writer, records, RecordCodec.Write);
         writer.Flush();
     }
 
     private static ImmutableArray<Record> ReadRecords(ref MessagePackReader reader) =>
-        Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
-    {
-        Pack.Expect(ref r, 6);
-        return new Record(
-            Pack.ReadBytes(ref r), Pack.ReadBytes(ref r), new Revision(r.ReadInt64()), new Revision(r.ReadInt64()),
-            r.ReadInt64(), new LeaseId(r.ReadInt64()));
-    });
+        Pack.ReadList(ref reader, RecordCodec.Read);
 
     /// <param name="Leases">The leases read with the head. In versions 1 and 2, all of them.</param>
     private sealed record Head(

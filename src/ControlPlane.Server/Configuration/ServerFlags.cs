@@ -133,7 +133,7 @@ internal static class ServerFlags
 
     // Below the minimum, one large write would expire the watches that are keeping up.
     public static readonly Setting<long> HistoryBytes = Table.Bytes(
-        "history-bytes", "Memory for old revisions; above it, they expire early.", min: "16Mi", byDefault: "256Mi");
+        "history-bytes", "Size of old revisions; above it, they expire early.", min: "16Mi", byDefault: "256Mi");
 
     // An election can take twice this long, and must end before the waiting requests time out after 10 s.
     public static readonly Setting<TimeSpan> ElectionTimeout = Table.Duration(

@@ -80,7 +80,7 @@ internal sealed class ServerHost : IAsyncDisposable
         }.RunAsync(ended);
         _tasks = new(log, TimeProvider.System);
         _tasks.Run("idle-gc", IdleGc.RunAsync);
-        _tasks.Run("heap-gc", stopping => HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, stopping));
+        _tasks.Run("heap-gc", HeapGrowthGc.RunAsync);
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
         _tasks.RunCritical("leader", new LeaderRunner(opened.Store, LeadAsync, log).RunAsync);

@@ -14,12 +14,12 @@ internal sealed class History(Revision floor, long bytesMax)
 
     /// <summary>
     /// The number of recent chunks that keep their base tree, so that reading a recent revision (as paginated lists do)
-    /// replays at most 256 changes.
+    /// undoes at most 256 changes.
     /// </summary>
     private const int RecentChunks = 32;
 
     /// <summary>
-    /// The number of older chunks per group, of which only the first keeps its base tree. A read there replays up to
+    /// The number of older chunks per group, of which only the first keeps its base tree. A read there undoes up to
     /// 16,384 changes (about 10 ms). In return, changes in random key order retain a third of the copies that one base
     /// per chunk would.
     /// </summary>
@@ -34,12 +34,17 @@ internal sealed class History(Revision floor, long bytesMax)
     // Groups are dropped whole, so their size is limited too: 8 MiB of the default 256 MiB.
     private readonly long _groupBytesMax = bytesMax / 32;
 
+    private readonly RebuiltTrees _rebuilt = new();
     private HistoryChunk[] _chunks = new HistoryChunk[16];
     private int _first;
     private int _end;
     private int _groupChunks;
     private long _groupBytes;
     private long _droppedBytes;
+    private long _appendedBytes;
+
+    /// <summary>The number of changes per chunk, unless one revision has more.</summary>
+    public int ChunkCapacity { get; set; } = 256;
 
     /// <summary>The oldest readable revision.</summary>
     public Revision Floor { get; private set; } = floor;
@@ -50,11 +55,11 @@ internal sealed class History(Revision floor, long bytesMax)
     /// </summary>
     public Revision ChangesFloor { get; private set; } = floor;
 
-    /// <summary>The estimated memory that history retains in addition to the live state.</summary>
+    /// <summary>The estimated memory that history would retain if nothing were archived.</summary>
     public long Bytes { get; private set; }
 
     public HistoryView View =>
-        new(_chunks, _first, _end, _end > _first ? _chunks[_end - 1].Count : 0, Floor, ChangesFloor);
+        new(_chunks, _first, _end, _end > _first ? _chunks[_end - 1].Count : 0, Floor, ChangesFloor, _rebuilt);
 
     /// <summary>Appends the changes of one revision.</summary>
     /// <param name="before">The previous revision, whose tree and record sum are passed too.</param>
@@ -65,10 +70,15 @@ internal sealed class History(Revision floor, long bytesMax)
         // A revision never spans chunks, so a chunk's base is always a complete revision. Groups are also limited by
         // size: 256 changes of 1 MiB would fill the whole budget.
         if (_end == _first || _groupBytes >= _groupBytesMax || !_chunks[_end - 1].HasCapacityFor(changes.Count))
-            AppendChunk(
-                new HistoryChunk(
-                    before, treeBefore, sumBefore, Math.Max(
-                        HistoryChunk.DefaultCapacity, changes.Count), IsGroupDue()));
+        {
+            AppendChunk(new HistoryChunk(treeBefore, Math.Max(ChunkCapacity, changes.Count))
+            {
+                BaseRevision = before,
+                BaseSum = sumBefore,
+                IsGroupStart = IsGroupDue(),
+                BytesBefore = _appendedBytes,
+            });
+        }
 
         var chunk = _chunks[_end - 1];
         foreach (var change in changes)
@@ -77,6 +87,7 @@ internal sealed class History(Revision floor, long bytesMax)
             chunk.Append(change, sumAfter, bytes);
             Bytes += bytes;
             _groupBytes += bytes;
+            _appendedBytes += bytes;
         }
 
         // Never drop the current group, so that a watcher that keeps up is never compacted.
@@ -98,10 +109,8 @@ internal sealed class History(Revision floor, long bytesMax)
         Floor = floor;
         ChangesFloor = new Revision(Math.Max(ChangesFloor.Value, floor.Value - 1));
         while (EndOfFirstGroup() is { } end && _chunks[end].BaseRevision <= ChangesFloor) DropTo(end);
-        if (_end > _first && LastOf(_chunks[_end - 1]) <= ChangesFloor) DropTo(_end);
+        if (_end > _first && _chunks[_end - 1].LastRevision <= ChangesFloor) DropTo(_end);
     }
-
-    private static Revision LastOf(HistoryChunk chunk) => chunk[chunk.Count - 1];
 
     /// <summary>Returns the start of the second group, or null if there is only one.</summary>
     private int? EndOfFirstGroup()
@@ -128,6 +137,7 @@ internal sealed class History(Revision floor, long bytesMax)
 
     private void DropTo(int end)
     {
+        _rebuilt.RemoveBelow(_chunks[end - 1].LastRevision.Next);
         for (; _first < end; _first++)
         {
             Bytes -= _chunks[_first].Bytes;

@@ -4,96 +4,91 @@ using ControlPlane.Store.Watches;
 namespace ControlPlane.Store.Histories;
 
 /// <summary>
-/// A sequence of complete revisions and the state just before them. The single writer appends only past the part that
-/// readers can see.
+/// A sequence of complete revisions. The single writer appends only past the part that readers can see. Once a later
+/// chunk exists, the changes are immutable and can be archived.
 /// </summary>
-/// <param name="baseRevision">The revision of <paramref name="baseTree"/>. All changes in the chunk are later.</param>
-/// <param name="baseTree">The state before the first change.</param>
-/// <param name="baseSum">The record sum of that state.</param>
-/// <param name="capacity">The maximum number of changes.</param>
-/// <param name="isGroupStart">True if the base tree is never released.</param>
-internal sealed class HistoryChunk(
-    Revision baseRevision, RecordTree baseTree, ulong baseSum, int capacity, bool isGroupStart)
+public sealed class HistoryChunk
 {
-    /// <summary>The default number of changes per chunk.</summary>
-    public const int DefaultCapacity = 256;
+    // Limits what a reader must load for one archived change.
+    private const long DataBytesMax = 1 << 20;
 
-    private readonly Slot[] _slots = new Slot[capacity];
-    private volatile Base? _base = new(baseTree);
+    private volatile HistorySlot[]? _slots;
+    private volatile IArchivedChunk? _archived;
+    private volatile Base? _base;
+    private long _dataBytes;
 
-    public Revision BaseRevision { get; } = baseRevision;
+    /// <param name="baseTree">The state before the first change.</param>
+    /// <param name="capacity">The maximum number of changes.</param>
+    internal HistoryChunk(RecordTree baseTree, int capacity) =>
+        (_base, _slots) = (new Base(baseTree), new HistorySlot[capacity]);
 
-    public ulong BaseSum { get; } = baseSum;
+    /// <summary>The revision of the last change. Readers may use it only once a later chunk exists.</summary>
+    public Revision LastRevision { get; private set; }
 
-    public bool IsGroupStart { get; } = isGroupStart;
+    /// <summary>The changes of a complete chunk that is not yet archived.</summary>
+    public ReadOnlyMemory<HistorySlot> Slots => _slots.AsMemory(0, Count);
+
+    /// <summary>The revision before the first change.</summary>
+    internal Revision BaseRevision { get; init; }
+
+    /// <summary>The record sum before the first change.</summary>
+    internal ulong BaseSum { get; init; }
+
+    /// <summary>True if the base tree is kept until the chunk is archived.</summary>
+    internal bool IsGroupStart { get; init; }
+
+    /// <summary>The sum of <see cref="Bytes"/> over all earlier chunks, including dropped ones.</summary>
+    internal long BytesBefore { get; init; }
 
     /// <summary>The number of changes. Readers may use it only once a later chunk exists.</summary>
-    public int Count { get; private set; }
+    internal int Count { get; private set; }
 
-    /// <summary>The memory that the chunk retains in addition to the live state. For the writer only.</summary>
-    public long Bytes { get; private set; }
+    /// <summary>The memory that the chunk retains until it is archived. For the writer only.</summary>
+    internal long Bytes { get; private set; }
 
-    public Revision this[int index] => _slots[index].Revision;
+    internal bool IsArchived => _slots is null;
 
-    public bool HasCapacityFor(int count) => _slots.Length - Count >= count;
+    /// <summary>The state before the first change, or null if it was released.</summary>
+    internal RecordTree? BaseTree => _base?.Tree;
 
-    public Change ChangeAt(int index)
+    /// <summary>Replaces <see cref="Slots"/> with an equal copy, in all views. Thread-safe.</summary>
+    public void MoveTo(IArchivedChunk archived)
     {
-        ref var slot = ref _slots[index];
-        return new Change(slot.Revision, (slot.Current ?? slot.Previous)!.Key, slot.Current, slot.Previous);
+        _archived = archived;
+        _slots = null;
+        ReleaseBase();
     }
 
-    /// <summary>Returns the record sum after the revision whose last change is at <paramref name="index"/>.</summary>
-    public ulong SumAfter(int index) => _slots[index].SumAfter;
-
-    public void Append(Change change, ulong sumAfterRevision, long bytes)
+    /// <summary>Returns the index of the first change whose revision is above <paramref name="revision"/>.</summary>
+    internal static int FirstAfter(ReadOnlySpan<HistorySlot> slots, Revision revision)
     {
-        _slots[Count] = new Slot(change.Revision, sumAfterRevision, change.Current, change.Previous);
-        Count++;
-        Bytes += bytes;
-    }
-
-    /// <summary>
-    /// Gets the state before the first change. Returns false if it was released and must be rebuilt from an earlier
-    /// chunk.
-    /// </summary>
-    public bool TryGetBase(out RecordTree tree)
-    {
-        var kept = _base;
-        tree = kept is null ? default : kept.Tree;
-        return kept is not null;
-    }
-
-    /// <summary>Releases the base tree. Readers that already hold it are unaffected.</summary>
-    public void ReleaseBase() => _base = null;
-
-    /// <summary>Replays the first <paramref name="count"/> changes on the given base tree.</summary>
-    public RecordTree Replay(RecordTree tree, int count)
-    {
-        foreach (ref readonly var slot in _slots.AsSpan(0, count))
-            tree = slot.Current is { } current ? tree.Put(current, out _) : tree.Remove(slot.Previous!.Key.Span, out _);
-        return tree;
-    }
-
-    /// <summary>
-    /// Returns the index of the first of <paramref name="count"/> changes whose revision is above
-    /// <paramref name="revision"/>.
-    /// </summary>
-    public int FirstAfter(Revision revision, int count)
-    {
-        int low = 0, high = count;
+        int low = 0, high = slots.Length;
         while (low < high)
         {
             var middle = (low + high) >>> 1;
-            if (_slots[middle].Revision <= revision) low = middle + 1;
+            if (slots[middle].Revision <= revision) low = middle + 1;
             else high = middle;
         }
 
         return low;
     }
 
-    private sealed record Base(RecordTree Tree);
+    /// <inheritdoc cref="IArchivedChunk.Load"/>
+    internal HistorySlot[]? Load() => _slots ?? _archived!.Load();
 
-    // A change stored inline, without an allocation, because most changes are never read again.
-    private readonly record struct Slot(Revision Revision, ulong SumAfter, Record? Current, Record? Previous);
+    internal bool HasCapacityFor(int count) => _slots!.Length - Count >= count && _dataBytes < DataBytesMax;
+
+    internal void Append(Change change, ulong sumAfterRevision, long bytes)
+    {
+        _slots![Count] = new HistorySlot(change.Revision, sumAfterRevision, change.Current, change.Previous);
+        Count++;
+        Bytes += bytes;
+        LastRevision = change.Revision;
+        _dataBytes += (change.Current?.DataBytes ?? 0) + (change.Previous?.DataBytes ?? 0);
+    }
+
+    /// <summary>Releases the base tree. Readers that already hold it are unaffected.</summary>
+    internal void ReleaseBase() => _base = null;
+
+    private sealed record Base(RecordTree Tree);
 }

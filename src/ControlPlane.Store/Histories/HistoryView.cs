@@ -8,7 +8,8 @@ namespace ControlPlane.Store.Histories;
 /// this view.
 /// </summary>
 internal readonly struct HistoryView(
-    HistoryChunk[] chunks, int first, int end, int lastCount, Revision floor, Revision changesFloor)
+    HistoryChunk[] chunks, int first, int end, int lastCount, Revision floor, Revision changesFloor,
+    RebuiltTrees rebuilt)
 {
     private readonly HistoryChunk[] _chunks = chunks;
     private readonly int _first = first;
@@ -26,55 +27,104 @@ internal readonly struct HistoryView(
 
     /// <summary>
     /// Returns the state at <paramref name="revision"/>, which must be at or above the floor and below the latest
-    /// revision.
+    /// revision. Returns null if archived changes are lost.
     /// </summary>
-    /// <param name="history">The history as of that revision.</param>
-    /// <param name="recordSum">The record sum at that revision.</param>
-    public RecordTree TreeAt(Revision revision, out HistoryView history, out ulong recordSum)
+    /// <param name="latest">The state after the last change of this view.</param>
+    public (RecordTree Tree, HistoryView History, ulong RecordSum)? At(Revision revision, RecordTree latest)
     {
         var index = ChunkOf(revision);
-        var chunk = _chunks[index];
-        var count = chunk.FirstAfter(revision, CountOf(index));
-        history = new HistoryView(_chunks, _first, index + 1, count, Floor, ChangesFloor);
-        recordSum = count == 0 ? chunk.BaseSum : chunk.SumAfter(count - 1);
+        if (!TryLoad(index, out var slots) || TreeAfter(index, latest) is not { } tree) return null;
+        var count = HistoryChunk.FirstAfter(slots, revision);
+        return (
+            Undo(tree, slots[count..], revision),
+            new HistoryView(_chunks, _first, index + 1, count, Floor, ChangesFloor, rebuilt),
+            count == 0 ? _chunks[index].BaseSum : slots[count - 1].SumAfter);
+    }
 
-        // The first chunk of a view always has its base tree. Later ones may have released theirs, even concurrently.
-        var start = index;
-        RecordTree tree;
-        while (!_chunks[start].TryGetBase(out tree)) start--;
-        for (; start < index; start++) tree = _chunks[start].Replay(tree, _chunks[start].Count);
-        return chunk.Replay(tree, count);
+    /// <summary>Returns the next chunk that enough later history follows, or null.</summary>
+    public HistoryChunk? NextToArchive(Revision after, long residentBytes)
+    {
+        if (IsEmpty) return null;
+        var index = ChunkOf(after);
+        // Revisions can be skipped between two chunks.
+        if (index < _end - 1 && _chunks[index].IsArchived) index++;
+        return index < _end - 1 && _chunks[_end - 1].BytesBefore - _chunks[index + 1].BytesBefore >= residentBytes
+            ? _chunks[index]
+            : null;
     }
 
     /// <summary>
     /// Returns the changes after <paramref name="after"/>, which must be at or above <c>ChangesFloor</c>. Returns
     /// complete revisions, at least one, until <paramref name="limit"/> is reached.
     /// </summary>
-    public List<Change> Read(Revision after, int limit, out bool reachedEnd)
+    public ChangesOutcome Read(Revision after, int limit, Revision latest)
     {
         var changes = new List<Change>();
-        reachedEnd = true;
-        if (_end == _first) return changes;
         for (var index = ChunkOf(after); index < _end; index++)
         {
-            var chunk = _chunks[index];
-            var count = CountOf(index);
-            for (var slot = chunk.FirstAfter(after, count); slot < count; slot++)
+            if (!TryLoad(index, out var slots)) return new ChangesOutcome.Compacted(_chunks[index].LastRevision);
+            foreach (ref readonly var slot in slots[HistoryChunk.FirstAfter(slots, after)..])
             {
-                if (changes.Count >= limit && changes.Count > 0 && chunk[slot] != changes[^1].Revision)
+                if (changes.Count >= limit && changes.Count > 0 && slot.Revision != changes[^1].Revision)
                 {
-                    reachedEnd = false;
-                    return changes;
+                    return new ChangesOutcome.Read(changes, changes[^1].Revision);
                 }
 
-                changes.Add(chunk.ChangeAt(slot));
+                changes.Add(slot.ToChange());
+            }
+
+            // Loaded records are copies, so a limit of a thousand large changes would take gigabytes.
+            if (changes.Count > 0 && index < _end - 1 && _chunks[index].IsArchived)
+            {
+                return new ChangesOutcome.Read(changes, changes[^1].Revision);
             }
         }
 
-        return changes;
+        return new ChangesOutcome.Read(changes, latest);
     }
 
-    private int CountOf(int index) => index == _end - 1 ? _lastCount : _chunks[index].Count;
+    /// <summary>Undoes changes on the way back to <paramref name="target"/>. The tree is valid only there.</summary>
+    private static RecordTree Undo(RecordTree tree, ReadOnlySpan<HistorySlot> slots, Revision target)
+    {
+        for (var i = slots.Length - 1; i >= 0; i--)
+        {
+            // A record from after the target is skipped, because an earlier change of its key is undone too.
+            if (slots[i].Previous is not { } previous) tree = tree.Remove(slots[i].Current!.Key.Span, out _);
+            else if (previous.Modified <= target) tree = tree.Put(previous, out _);
+        }
+
+        return tree;
+    }
+
+    /// <summary>Rebuilds the state after a chunk from the nearest later tree. Null if changes are lost.</summary>
+    private RecordTree? TreeAfter(int index, RecordTree latest)
+    {
+        var (next, tree) = (index + 1, latest);
+        for (; next < _end; next++)
+        {
+            if ((_chunks[next].BaseTree ?? rebuilt.Find(_chunks[next].BaseRevision)) is not { } known) continue;
+            tree = known;
+            break;
+        }
+
+        if (next == index + 1) return tree;
+        var target = _chunks[index + 1].BaseRevision;
+        while (--next > index)
+        {
+            if (!TryLoad(next, out var slots)) return null;
+            tree = Undo(tree, slots, target);
+        }
+
+        if (_chunks[index + 1].IsArchived) rebuilt.Add(target, tree);
+        return tree;
+    }
+
+    private bool TryLoad(int index, out ReadOnlySpan<HistorySlot> slots)
+    {
+        var loaded = _chunks[index].Load();
+        slots = loaded is null ? default : loaded.AsSpan(0, index == _end - 1 ? _lastCount : _chunks[index].Count);
+        return loaded is not null;
+    }
 
     /// <summary>Returns the last chunk whose base is at or below <paramref name="revision"/>.</summary>
     private int ChunkOf(Revision revision)

@@ -192,6 +192,9 @@ public sealed class StoreState
         _view = null;
     }
 
+    /// <summary>Sets the number of changes per chunk, so that a test's short history is archived too.</summary>
+    public void SetHistoryChunkCapacity(int capacity) => _history.ChunkCapacity = capacity;
+
     private Result ApplyTransaction(Transaction transaction)
     {
         if (TransactionRules.Validate(transaction) is { } malformed) return malformed;

@@ -8,7 +8,10 @@ namespace ControlPlane.Store.States;
 /// <summary>
 /// An immutable view of the store at one revision. Any thread can read it while later revisions are written.
 /// </summary>
-/// <remarks>A view keeps its state and history in memory. Hold it only for the duration of a request.</remarks>
+/// <remarks>
+/// A view keeps its state in memory, so hold it only for the duration of a request. Archived history that is
+/// unreadable, or that the store has since discarded, is reported as compacted.
+/// </remarks>
 public sealed class StoreView
 {
     private readonly RecordTree _tree;
@@ -138,14 +141,14 @@ public sealed class StoreView
             return new StoreView(revision, CompactionFloor, _tree, _leases, _history, _recordSum, LiveBytes, _limits);
         }
 
-        var tree = _history.TreeAt(revision, out var history, out var recordSum);
+        if (_history.At(revision, _tree) is not var (tree, history, recordSum)) return null;
         return new StoreView(revision, CompactionFloor, tree, _leases, history, recordSum, LiveBytes, _limits);
     }
 
     /// <summary>
     /// Returns the changes after <paramref name="after"/> up to this view's revision: at least one complete revision,
-    /// and about <paramref name="limit"/> changes. The cursor may be one below a committed <see cref="Floor"/>, so that
-    /// the floor's own changes, including deletions, can be reported.
+    /// and up to about <paramref name="limit"/> changes. The cursor may be one below a committed <see cref="Floor"/>,
+    /// so that the floor's own changes, including deletions, can be reported.
     /// </summary>
     /// <remarks>
     /// A cursor ahead of this view (from a member that has applied more) gets no changes and keeps its position.
@@ -154,7 +157,12 @@ public sealed class StoreView
     {
         if (after < _history.ChangesFloor) return new ChangesOutcome.Compacted(Floor);
         if (after >= Revision) return new ChangesOutcome.Read([], after);
-        var changes = _history.Read(after, limit, out var reachedEnd);
-        return new ChangesOutcome.Read(changes, reachedEnd ? Revision : changes[^1].Revision);
+        return _history.Read(after, limit, Revision);
     }
+
+    /// <summary>Returns the next chunk of history that can leave the heap, or null.</summary>
+    /// <param name="after">The last revision of the chunk that was archived last.</param>
+    /// <param name="residentBytes">The size of the recent history that must stay in memory.</param>
+    public HistoryChunk? NextToArchive(Revision after, long residentBytes) =>
+        _history.NextToArchive(after, residentBytes);
 }

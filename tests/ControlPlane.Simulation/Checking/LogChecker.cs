@@ -37,7 +37,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
             static m => $"{m.Name}: only entries in a snapshot may be compacted");
         Guarantee.That(
             node.ConfigurationIndex <= node.CompactedTo
-                || node.Log[node.ConfigurationIndex].Kind == EntryKind.Configuration,
+                || node.Log.Find(node.ConfigurationIndex)?.Kind == EntryKind.Configuration,
             member, static m => $"{m.Name}: the active configuration must be in its log");
         if (node.Commit == process.CheckedCommit)
         {
@@ -57,7 +57,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
             var term = node.TermAt(index)!.Value;
             while (_committed.Count <= (int)index.Value) _committed.Add(Term.Zero);
             if (_committed[(int)index.Value] == Term.Zero) _committed[(int)index.Value] = term;
-            if (index > _configurations[^1].Index && node.Log[index].Configuration is { } changed)
+            if (index > _configurations[^1].Index && node.Log.Find(index)?.Configuration is { } changed)
             {
                 _configurations.Add((index, changed));
             }

@@ -49,7 +49,8 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
                 Guarantee.That(
                     floor > _cursor, $"a watch at {_member.Name} from {_cursor} reports {floor} as compacted");
                 Guarantee.That(
-                    floor <= view.CompactionFloor || floor <= process.RestoredRevision,
+                    floor <= view.CompactionFloor || floor <= process.RestoredRevision
+                        || process.Archive is { HasLostHistory: true },
                     $"a watch at {_member.Name} reports {floor} as compacted, but only {view.CompactionFloor} " +
                     $"is, and the state was restored at {process.RestoredRevision}");
                 RelistCount++;

@@ -26,7 +26,7 @@ internal sealed class SimulatedCluster
     public SimulatedCluster(ulong seed, bool keepsLog)
     {
         Random = new SeededRandom(seed);
-        Plan = WorldPlan.Generate(Random);
+        Plan = WorldPlan.Generate(Random) with { EvictsEarly = seed % 4 == 0 };
         Trace = new Trace(Schedule, keepsLog);
         Checkers = new Checkers(this);
         Network = new Network(this);

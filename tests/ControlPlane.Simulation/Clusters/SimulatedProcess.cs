@@ -2,6 +2,7 @@ using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Raft.Messages;
+using ControlPlane.Raft.Steps;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Core;
@@ -46,6 +47,7 @@ internal sealed class SimulatedProcess : IReplicaIO
             WindowMessagesMax = plan.WindowMessagesMax,
             WindowBytesMax = plan.WindowBytesMax,
             UncommittedBytesMax = BudgetChecker.UncommittedBytesMax,
+            CachedBytesMax = plan.EvictsEarly ? cluster.Random.Pick([0, 300, 2_000]) : long.MaxValue,
         });
         var options = ReplicaCoreOptions.Default with
         {
@@ -60,6 +62,7 @@ internal sealed class SimulatedProcess : IReplicaIO
             HistoryTicks = plan.HistoryTicks,
             LeaseGraceTicks = 2 * SimulatedMember.ElectionTicks,
         };
+        Archive = plan.EvictsEarly ? new SimulatedArchive(cluster, member) : null;
         View = remembered.State.View;
         _lastWritten = node.LastIndex;
         CheckedCommit = node.Commit;
@@ -68,6 +71,8 @@ internal sealed class SimulatedProcess : IReplicaIO
     }
 
     public ReplicaCore Core { get; }
+
+    public SimulatedArchive? Archive { get; }
 
     public StoreView View { get; private set; }
 
@@ -131,8 +136,11 @@ internal sealed class SimulatedProcess : IReplicaIO
         {
             Ticks++;
             SentSinceTick = 0;
+            Archive?.Tick(View);
         }
 
+        // Repeated, because a snapshot replaces the state.
+        if (Archive is not null) Core.State.SetHistoryChunkCapacity(3);
         if (Core.Node.Role != Role.Leader) LedSinceTick = Ticks;
         foreach (var input in inputs)
         {
@@ -154,6 +162,14 @@ internal sealed class SimulatedProcess : IReplicaIO
         _member.Durable.Written(write);
         _writer.Write(write);
     }
+
+    public void LoadEntries(EntryLoad load) => _member.After(this, _cluster.Random.Between(0, 5_000), () =>
+    {
+        var fails = !_cluster.Nemesis.IsCalm && _cluster.Random.NextBool(0.02);
+        var entries = fails ? [] : _disk.Load(load, problem => Guarantee.That(
+            _member.Directory.IsRotten, $"{_member.Name} reads its intact log: {problem.Message}"));
+        _member.Post(new ReplicaInput.EntriesLoaded(load, entries));
+    });
 
     public bool TryDeferFlush()
     {

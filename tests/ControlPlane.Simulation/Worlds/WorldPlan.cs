@@ -87,6 +87,9 @@ internal sealed record WorldPlan
     /// </summary>
     public bool IsStable { get; init; }
 
+    /// <summary>True if history and applied entries leave memory almost at once, and are read from disk.</summary>
+    public bool EvictsEarly { get; init; }
+
     public static WorldPlan Generate(SeededRandom random)
     {
         var isStable = random.NextBool(0.06);

@@ -26,6 +26,16 @@ public sealed class HistoryMemoryTests
     }
 
     [Fact]
+    public void Archived_values_are_released_and_stay_readable()
+    {
+        using var archive = new TestArchive();
+        var values = Replace(count: 100);
+        archive.Drain(_state);
+        Assert.InRange(AliveBytes(values), ValueSizeBytes, 1 << 20);
+        Assert.Equal(ValueSizeBytes, _state.View.At(new Revision(1))!.Get("a")!.Value.Length);
+    }
+
+    [Fact]
     public void A_compaction_releases_replaced_values()
     {
         var values = Replace(count: 100);

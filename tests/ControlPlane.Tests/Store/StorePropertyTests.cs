@@ -13,19 +13,25 @@ namespace ControlPlane.Tests.Store;
 public sealed class StorePropertyTests
 {
     [Theory]
-    [InlineData(1, 12, 600)]
-    [InlineData(2, 60, 600)]
-    [InlineData(3, 300, 900)]
-    [InlineData(4, 1500, 1200)]
-    public void The_store_agrees_with_a_sorted_list(int seed, int keyCount, int commandCount)
+    [InlineData(1, 12, 600, null)]
+    [InlineData(2, 60, 600, null)]
+    [InlineData(3, 300, 900, null)]
+    [InlineData(4, 1500, 1200, null)]
+    [InlineData(5, 12, 600, 1)]
+    [InlineData(6, 60, 600, 4)]
+    [InlineData(7, 300, 900, 16)]
+    public void The_store_agrees_with_a_sorted_list(int seed, int keyCount, int commandCount, int? archivedChunkSize)
     {
         var random = new Random(seed);
         var state = new StoreState();
         var model = new StoreModel();
+        using var archive = new TestArchive();
+        if (archivedChunkSize is { } size) state.SetHistoryChunkCapacity(size);
         for (var step = 0; step < commandCount; step++)
         {
             var command = AnyCommand(random, keyCount, model);
             Assert.Equal(model.Apply(command), Line(state.Apply(command)));
+            if (archivedChunkSize is not null) archive.Drain(state);
             Assert.Equal(
                 (model.Revision, model.CompactionFloor), (state.View.Revision.Value, state.View.CompactionFloor.Value));
             RequireSame(model.At(model.Revision), state.View);
@@ -38,6 +44,7 @@ public sealed class StorePropertyTests
         }
 
         Assert.True(model.Revision > commandCount / 4, $"only {model.Revision} revisions");
+        Assert.Equal(archivedChunkSize is not null, archive.ReadCount > 0);
     }
 
     [Fact]
@@ -222,7 +229,7 @@ public sealed class StorePropertyTests
         _ => throw new InvalidOperationException(result.ToString()),
     };
 
-    private static string Describe(Record record) =>
+    private static string Describe(Record? record) => record is null ? "none" :
         $"{Text(record.Key)}={Text(record.Value)}@{record.Created}/{record.Modified}/{record.Version}/{record.Lease}";
 
     private static void RequireSame(IReadOnlyDictionary<string, Record> expected, StoreView view)
@@ -275,7 +282,7 @@ public sealed class StorePropertyTests
                 var read = Assert.IsType<ChangesOutcome.Read>(view.ReadChanges(cursor, random.Next(1, 30)));
                 foreach (var change in read.Changes)
                 {
-                    Assert.Equal(rebuilt.GetValueOrDefault(Text(change.Key)), change.Previous);
+                    Assert.Equal(Describe(rebuilt.GetValueOrDefault(Text(change.Key))), Describe(change.Previous));
                     if (change.Current is null) rebuilt.Remove(Text(change.Key));
                     else rebuilt[Text(change.Key)] = change.Current;
                 }

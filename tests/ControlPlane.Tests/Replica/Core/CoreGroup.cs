@@ -3,6 +3,7 @@ using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Raft.Messages;
+using ControlPlane.Raft.Steps;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Core;
@@ -90,7 +91,8 @@ internal sealed class CoreGroup
         {
             _group = group;
             var node = new RaftNode(
-                new RaftOptions { Self = id, Seed = id.Value }, new HardState(Term.Zero, null),
+                new RaftOptions { Self = id, Seed = id.Value, CachedBytesMax = long.MaxValue },
+                new HardState(Term.Zero, null),
                 new SnapshotMetadata(LogIndex.Zero, Term.Zero, configuration), []);
             var store = new StoreState(historyBytesMax);
             store.CountOverhead();
@@ -159,6 +161,8 @@ internal sealed class CoreGroup
             _written = write.Number;
             if (!IsDiskHeld) Inbox.Add(new ReplicaInput.Durable(write.Number));
         }
+
+        void IReplicaIO.LoadEntries(EntryLoad load) => Assert.Fail("a member without a disk evicts nothing");
 
         bool IReplicaIO.TryDeferFlush() => IsBusy;
 
