@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
@@ -11,11 +12,13 @@ namespace ControlPlane.Wal.Logs;
 /// acknowledged if a later synced position is known: from the durable mark, from a later segment (a rollover syncs
 /// first), or from the header of a later intact record.
 /// </remarks>
-internal sealed class LogRecovery
+internal sealed unsafe class LogRecovery
 {
     private readonly IStorageDirectory _directory;
     private readonly DurableMark _mark;
-    private byte[] _buffer = [];
+
+    // Native memory, because the large object heap would keep a segment's worth of pages resident after recovery.
+    private void* _buffer;
 
     private LogRecovery(IStorageDirectory directory, DurableMark mark)
     {
@@ -50,6 +53,10 @@ internal sealed class LogRecovery
         {
             foreach (var segment in recovery.Segments) segment.Dispose();
             throw;
+        }
+        finally
+        {
+            NativeMemory.Free(recovery._buffer);
         }
     }
 
@@ -131,7 +138,7 @@ internal sealed class LogRecovery
                 throw Damaged(segment, offset, "the checksum chain differs from the one last synced at this position");
             problem = ValidateRecord(bytes, offset, out var header, out var checksum);
             if (problem is not null) break;
-            var contradiction = Content.Apply(header, bytes.AsSpan(offset + RecordHeader.Size, header.PayloadLength));
+            var contradiction = Content.Apply(header, bytes.Slice(offset + RecordHeader.Size, header.PayloadLength));
             if (contradiction is not null) throw Damaged(segment, offset, contradiction);
             Chain = checksum;
             offset += RecordHeader.SizeOf(header.PayloadLength);
@@ -145,22 +152,22 @@ internal sealed class LogRecovery
                 $"{problem ?? "a record reaches beyond the segment's end"}, but a later segment exists");
     }
 
-    private byte[] ReadAll(Segment segment)
+    private Span<byte> ReadAll(Segment segment)
     {
         var length = (int)Math.Min(segment.Capacity, int.MaxValue);
-        if (_buffer.Length != length) _buffer = new byte[length];
-        var read = segment.File.Read(0, _buffer);
-        _buffer.AsSpan(read).Clear();
-        return _buffer;
+        _buffer = NativeMemory.Realloc(_buffer, (nuint)length);
+        var bytes = new Span<byte>(_buffer, length);
+        bytes[segment.File.Read(0, bytes)..].Clear();
+        return bytes;
     }
 
     /// <summary>
     /// Returns the reason why there is no valid record at <paramref name="offset"/>, or null if there is one.
     /// </summary>
-    private string? ValidateRecord(byte[] bytes, int offset, out RecordHeader header, out uint checksum)
+    private string? ValidateRecord(ReadOnlySpan<byte> bytes, int offset, out RecordHeader header, out uint checksum)
     {
         checksum = 0;
-        var rest = bytes.AsSpan(offset);
+        var rest = bytes[offset..];
         if (!RecordHeader.TryRead(rest, End, out header))
             return rest.Length >= RecordHeader.Size && rest[..RecordHeader.Size].ContainsAnyExcept((byte)0)
                 ? "the record header is invalid for this position"
@@ -171,7 +178,7 @@ internal sealed class LogRecovery
         return header.Previous == Chain ? null : "the record does not continue the one before it";
     }
 
-    private void RepairTail(Segment segment, byte[] bytes, int offset, string problem)
+    private void RepairTail(Segment segment, ReadOnlySpan<byte> bytes, int offset, string problem)
     {
         if (_mark.Position > End)
             throw Damaged(
@@ -183,19 +190,19 @@ internal sealed class LogRecovery
 
         try
         {
-            var rest = bytes.AsSpan(offset).TrimEnd((byte)0);
+            var rest = bytes[offset..].TrimEnd((byte)0);
             if (!rest.IsEmpty)
             {
                 // Erase the remains of a torn write, which could otherwise look like the continuation of later records.
                 segment.File.Truncate(offset);
                 segment.File.Allocate(segment.Capacity);
-                if (RecordHeader.TryRead(bytes.AsSpan(offset), End, out _)) TornBytes = rest.Length;
+                if (RecordHeader.TryRead(bytes[offset..], End, out _)) TornBytes = rest.Length;
             }
 
             // After a failed fsync, bytes past the mark may exist only as clean pages in the page cache. Rewrite them,
             // so that the next fsync flushes them.
             var known = (int)Math.Clamp(segment.OffsetOf(_mark.Position), SegmentHeader.Size, offset);
-            if (known < offset) segment.File.Write(known, bytes.AsSpan(known, offset - known));
+            if (known < offset) segment.File.Write(known, bytes.Slice(known, offset - known));
             segment.File.Sync();
             // Sync the file name too: the directory fsync after the rename may have failed.
             _directory.Sync();
@@ -211,23 +218,23 @@ internal sealed class LogRecovery
     /// Returns the offset of an intact record after <paramref name="offset"/> which proves that the log was already
     /// synced past that offset.
     /// </summary>
-    private long? FindProofOfSync(Segment segment, byte[] bytes, int offset)
+    private long? FindProofOfSync(Segment segment, ReadOnlySpan<byte> bytes, int offset)
     {
         for (var at = offset; at + RecordHeader.Size <= bytes.Length; at += 8)
         {
-            var zeros = bytes.AsSpan(at).IndexOfAnyExcept((byte)0);
+            var zeros = bytes[at..].IndexOfAnyExcept((byte)0);
             if (zeros < 0) return null;
             // A header may start with zeros, but its position field at byte 16 is nonzero, which bounds how far back it
             // can start.
             at += Math.Max(0, zeros - 24) & ~7;
-            if (!RecordHeader.TryRead(bytes.AsSpan(at), segment.PositionOf(at), out var header)
+            if (!RecordHeader.TryRead(bytes[at..], segment.PositionOf(at), out var header)
                 || header.Durable <= End)
             {
                 continue;
             }
 
             var size = RecordHeader.SizeOf(header.PayloadLength);
-            if (size <= bytes.Length - at && RecordHeader.IsIntact(bytes.AsSpan(at, size), out _)) return at;
+            if (size <= bytes.Length - at && RecordHeader.IsIntact(bytes.Slice(at, size), out _)) return at;
         }
 
         return null;
