@@ -80,6 +80,7 @@ internal sealed class ServerHost : IAsyncDisposable
         }.RunAsync(ended);
         _tasks = new(log, TimeProvider.System);
         _tasks.Run("idle-gc", IdleGc.RunAsync);
+        _tasks.Run("small-heap-gc", SmallHeapGc.RunAsync);
         _tasks.Run("heap-gc", HeapGrowthGc.RunAsync);
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
