@@ -86,6 +86,8 @@ internal sealed class PodSecurityChecks
         {
             Report(
                 "hostPath volumes", Names("volume", _spec.Items("volumes").Where(one => one.ContainsKey("hostPath"))));
+            Report("inline nfs volumes", Names("volume", _spec.Items("volumes").Where(IsMountedExport)),
+                "must be replaced by a claim for a PersistentVolume, which an administrator creates");
         }
 
         var withHostPorts = _containers.FindAll(one => HostPortsOf(one).Any());
@@ -188,6 +190,11 @@ internal sealed class PodSecurityChecks
         IEnumerable<string> Added(JsonObject container) =>
             container.Texts("securityContext", "capabilities", "add").Except(allowed);
     }
+
+    // The host mounts an export as root and from its own address, so a pod could read another namespace's files.
+    private bool IsMountedExport(JsonObject volume) => volume.ContainsKey("nfs") && _containers
+        .SelectMany(container => container.Items("volumeMounts").Concat(container.Items("volumeDevices")))
+        .Any(mount => mount.Text("name") == volume.Text("name"));
 
     private bool IsForbidden(JsonObject? seLinux) => seLinux.Text("user") != "" || seLinux.Text("role") != ""
         || (seLinux.Text("type") is var type and not ("" or "container_t" or "container_init_t" or "container_kvm_t")

@@ -21,6 +21,8 @@ public sealed class PodSecurityTests
     [Theory]
     [InlineData("baseline", $"spec: {{hostPID: true, {Plain}}}", "host namespaces (hostPID=true)")]
     [InlineData("baseline", $"{AsProcess}, spec: {{{Plain}}}", "host processes (pod must not have the annotation")]
+    [InlineData("baseline", "spec: {volumes: [{name: v, nfs: {server: s, path: /}}], containers: [{name: c, image: i, "
+        + "volumeMounts: [{name: v, mountPath: /v}]}]}", "inline nfs volumes (volume \"v\" must be replaced")]
     [InlineData("restricted", $"spec: {{{Plain}}}", "allowPrivilegeEscalation != false (container \"c\" must set")]
     [InlineData("restricted", $"spec: {{os: {{name: windows}}, {Plain}}}", "allowPrivilegeEscalation != false")]
     public async Task A_pod_that_violates_the_level_is_rejected(string level, string pod, string reason)
