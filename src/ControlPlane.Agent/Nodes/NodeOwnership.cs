@@ -26,7 +26,7 @@ internal sealed class NodeOwnership(IResourceClient client, TimeProvider time, I
     private readonly HashSet<string> _dead = [];
 
     /// <summary>Completes if no other live agent owns the node.</summary>
-    /// <exception cref="NodeNameTakenException">Another live agent owns it.</exception>
+    /// <exception cref="NodeNameTakenException">Another agent owns it, and is alive or has volumes.</exception>
     /// <remarks>
     /// The other agent counts as alive if its Lease is renewed while this one polls it, so no clocks are compared
     /// between hosts.
@@ -36,6 +36,12 @@ internal sealed class NodeOwnership(IResourceClient client, TimeProvider time, I
         if (node.Metadata.Annotations?.GetValueOrDefault(Node.AgentAnnotation) is not { } other || other == agentId)
         {
             return;
+        }
+
+        // Its agent may only be cut off, and this one would report the volumes as released (ADR 142).
+        if (!node.IsOutOfService && node.Status.VolumesInUse is [var volume, ..])
+        {
+            throw new NodeNameTakenException(node.Metadata.Name, volume);
         }
 
         await _checking.WaitAsync(cancellationToken);
@@ -108,6 +114,10 @@ internal sealed class NodeOwnership(IResourceClient client, TimeProvider time, I
 }
 
 /// <summary>Another live agent is using this node name.</summary>
-public sealed class NodeNameTakenException(string node)
+/// <param name="volume">A volume that the other agent may have mounted, whether or not it is alive.</param>
+public sealed class NodeNameTakenException(string node, string? volume = null)
     : Exception($"node {node} is in use by another agent, on another host or with another data directory. "
-        + "Give this agent a different name with --name, or stop the other agent first.");
+        + "Give this agent a different name with --name, or "
+        + (volume is null ? "stop the other agent first."
+            : $"power off the host that has mounted {volume}, and run: "
+                + $"kubectl taint node {node} {Node.OutOfServiceTaint}=nodeshutdown:NoExecute"));

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
@@ -110,6 +111,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
     private async Task RequireNewAsync(NodeScope scope, JsonArray podUids, CancellationToken cancellationToken)
     {
         var view = await pipeline.Context.Store.ReadAsync(cancellationToken);
+        if (view.Find(Node.Resource, null, scope.Pattern) is null) RequireNoAttachment(view, scope.Pattern);
         var taken = scope.IsNumbered ? FindReal(view, scope)
             : view.Find(Node.Resource, null, scope.Pattern) is not { } node ? null
             : LegacyNodes.MayAdopt(view, node, podUids) ? null
@@ -119,6 +121,18 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
             + " one with --name."
             + $" If this host was reinstalled, delete the old node first: kubectl delete node {taken}."
             + $" If it only lost its certificate, use `controlplane token create --node {taken}`");
+    }
+
+    // The host of a deleted Node may still be writing, and a new Node would release its volumes (ADR 142).
+    private static void RequireNoAttachment(Store.States.StoreView view, string node)
+    {
+        var prefix = ObjectKeys.Prefix(CsiKinds.Attachments, null);
+        var names = string.Join(' ', view.Range(prefix, ObjectKeys.EndOf(prefix))
+            .Where(one => JsonSearch.TextOf(JsonSearch.Find(one.Value.Span, "spec"u8, "nodeName"u8)) == node)
+            .Select(one => StoredObjects.ToDocument(one).Text("metadata", "name")));
+        if (names.Length == 0) return;
+        throw ApiErrors.NotNow($"volumes are still attached to the deleted node {node}. Choose a different name with"
+            + $" --name or, once its host is off or reinstalled, run: kubectl delete volumeattachment {names}");
     }
 
     // Simulated nodes run nothing, so an agent may take over those of a previous agent.

@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
@@ -129,6 +130,21 @@ public sealed class JoiningTests : IAsyncLifetime
         Assert.Contains("node farm-00001 already exists",
             (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "farm-*", token))).Message,
             StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_token_cannot_claim_the_name_of_a_deleted_node_until_its_volumes_are_detached()
+    {
+        await _host.Client.CreateAsync(CsiKinds.Attachments, null, """
+            {"metadata":{"name":"disk"},"spec":{"attacher":"d","nodeName":"lost","source":{"persistentVolumeName":"v"}}}
+            """u8.ToArray(), WriteQuery.Default, CancellationToken.None);
+        var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
+        var rejection = await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "lost", token));
+        Assert.Contains("kubectl delete volumeattachment disk", rejection.Message);
+
+        await JoinAsync("b", "other", token);
+        await _host.Client.DeleteAsync(new(CsiKinds.Attachments, null, "disk"), new(), CancellationToken.None);
+        await JoinAsync("a", "lost", token);
     }
 
     [Fact]

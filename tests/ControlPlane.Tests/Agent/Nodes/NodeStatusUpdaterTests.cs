@@ -4,6 +4,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
+using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -116,6 +117,26 @@ public sealed class NodeStatusUpdaterTests
         await AdvanceUntilAsync(() => other.WhenRegistered.IsCompletedSuccessfully);
         Assert.InRange(_time.GetUtcNow() - crashedAt, Grace, 2 * Grace);
         Assert.Equal("agent-2", OwnerOfNode());
+    }
+
+    [Fact]
+    public async Task The_name_of_a_silent_agent_with_mounted_volumes_is_taken_only_once_it_is_out_of_service()
+    {
+        _api.Create(Node.Resource, RuntimeNode.Parse("""
+            metadata: {name: n1, annotations: {controlplane.dev/agent-id: agent-1}}
+            status: {volumesInUse: [disk]}
+            """));
+        await using var early = CreateUpdater("agent-2");
+        early.Start();
+        await AdvanceUntilAsync(() => early.WhenRegistered.IsCompleted);
+        var rejection = await Assert.ThrowsAsync<NodeNameTakenException>(() => early.WhenAccepted);
+        Assert.Contains("mounted disk, and run: kubectl taint node n1", rejection.Message);
+
+        _api.Patch(new(Node.Resource, null, "n1"),
+            RuntimeNode.Parse($"spec: {{taints: [{{key: {Node.OutOfServiceTaint}, effect: NoExecute}}]}}"));
+        await using var late = CreateUpdater("agent-2");
+        late.Start();
+        await AdvanceUntilAsync(() => late.WhenRegistered.IsCompletedSuccessfully);
     }
 
     [Fact]
