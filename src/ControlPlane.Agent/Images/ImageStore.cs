@@ -58,7 +58,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// <summary>Discards all images if the store is on tmpfs.</summary>
     public void UnmountTmpfs()
     {
-        if (IsOn(_root, "tmpfs")) Tmpfs.Unmount(_root);
+        if (Directory.Exists(_root) && IsOn(_root, "tmpfs")) Tmpfs.Unmount(_root);
     }
 
     private static bool IsOn(string directory, string fileSystem) =>
