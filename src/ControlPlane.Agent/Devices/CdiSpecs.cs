@@ -25,10 +25,9 @@ internal static class CdiSpecs
         var defined = (
             from directory in directories.Where(Directory.Exists)
             from file in Directory.GetFiles(directory).Order(StringComparer.Ordinal)
-            where Path.GetExtension(file) is ".json" or ".yaml"
             let spec = Read(file, errors)
             from device in spec.Items("devices")
-            select new[] { spec, device }).ToLookup(pair => $"{pair[0].Text("kind")}={pair[1].Text("name")}");
+            select new[] { spec, device }).ToLookup(pair => $"{pair[0].Text("kind")}={pair[1].At("name")}");
         var owners = names.SelectMany(name => defined[name].FirstOrDefault() ?? throw new DevicePendingException(
             string.Join("; ", errors.Prepend($"no CDI spec in {string.Join(" or ", directories)} defines {name}"))));
         foreach (var owner in owners.Distinct()) Apply(owner.Object("containerEdits") ?? [], grant, ignored);
@@ -40,8 +39,14 @@ internal static class CdiSpecs
     {
         try
         {
+            if (Path.GetExtension(file) is not (".json" or ".yaml"))
+            {
+                throw new IOException($"{file} is ignored, because its name does not end in .json or .yaml");
+            }
+
             if (new FileInfo(file).Length > FileBytesMax) throw new IOException($"{file} is larger than 4 MiB");
-            return YamlDocuments.Read(File.ReadAllText(file), file) is [var first, ..] ? first.Root : null;
+            return YamlDocuments.Read(File.ReadAllText(file), file) is [var first, ..] ? first.Root
+                : throw new IOException($"{file} is empty");
         }
         catch (Exception invalid) when (invalid is ManifestException or IOException or UnauthorizedAccessException)
         {

@@ -11,6 +11,8 @@ public sealed class CdiSpecsTests
         using var scratch = new Scratch();
         File.WriteAllText(scratch["a.json"], "{");
         File.WriteAllText(scratch["b.json"], """{"kind": 1, "devices": [1, null, {"name": []}]}""");
+        File.WriteAllText(scratch["b.yaml"], "");
+        File.WriteAllText(scratch["b.yml"], "{kind: example.com/gpu, devices: [{name: '3'}]}");
         File.WriteAllText(scratch["c.yaml"], """
             kind: example.com/gpu
             containerEdits:
@@ -19,7 +21,7 @@ public sealed class CdiSpecsTests
               mounts: [{hostPath: /h, containerPath: /c, options: [ro, bind]}, {type: tmpfs, containerPath: /t}]
             devices:
             - {name: "0", containerEdits: {env: [A=device], deviceNodes: [{path: /dev/g0, hostPath: /dev/zero}]}}
-            - {name: "1", containerEdits: {deviceNodes: [{path: /dev/g1}]}}
+            - {name: 1, containerEdits: {deviceNodes: [{path: /dev/g1}]}}
             - {name: "2", containerEdits: {deviceNodes: [{path: /dev/g2}]}}
             """);
         var grant = new DeviceGrant { Annotations = { ["cdi.k8s.io/x"] = "example.com/gpu=0,example.com/gpu=1" } };
@@ -31,6 +33,6 @@ public sealed class CdiSpecsTests
 
         grant.CdiDevices.Add(new CdiDevice { Name = "example.com/gpu=3" });
         var error = Assert.Throws<DevicePendingException>(() => CdiSpecs.Resolve(grant, [scratch.DirectoryPath]));
-        Assert.Matches(@"defines example.com/gpu=3; .*a\.json", error.Message);
+        Assert.Matches(@"defines example.com/gpu=3; .*a\.json.*b\.yaml is empty.*b\.yml is ignored", error.Message);
     }
 }
