@@ -9,6 +9,9 @@ internal readonly record struct FileStatus(int Type, long AllocatedBytes, uint L
 
     public long Inode { get; init; }
 
+    /// <summary>The device that a device node refers to.</summary>
+    public (uint Major, uint Minor) Device { get; init; }
+
     public long SizeBytes { get; init; }
 
     public (long Seconds, int Nanoseconds) Modified { get; init; }

@@ -17,6 +17,7 @@ internal static unsafe partial class FileSyscalls
     public const int ErrInterrupted = 4;
     public const int ErrExists = 17;
     public const int ErrIsDirectory = 21;
+    public const int ErrNoSpace = 28;
     public const int ErrNotSupported = 95;
 
     public const int CharacterDevice = 0x2000;
@@ -82,6 +83,7 @@ internal static unsafe partial class FileSyscalls
             (*(long*)(status + 8) & mountRoot) != 0)
         {
             Inode = *(long*)(status + 32),
+            Device = (*(uint*)(status + 128), *(uint*)(status + 132)),
             SizeBytes = *(long*)(status + 40),
             Modified = (*(long*)(status + 112), *(int*)(status + 120)),
         };

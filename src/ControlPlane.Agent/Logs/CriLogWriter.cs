@@ -80,6 +80,7 @@ internal sealed class CriLogWriter(string path, string cursorPath, TimeProvider 
         LogSource source, long offset, ReadOnlySpan<byte> bytes, bool isLast, ArrayBufferWriter<byte> output)
     {
         var (done, isIndexed, stampedAt, stamp) = (0, true, default(DateTimeOffset?), Array.Empty<byte>());
+        var isStderr = source.Stderr?.Read(offset, bytes.Length);
         while (done < bytes.Length)
         {
             var rest = bytes[done..];
@@ -98,7 +99,8 @@ internal sealed class CriLogWriter(string path, string cursorPath, TimeProvider 
 
             var text = end >= 0 ? rest[..end] : isPartial ? rest[..LineBytesMax] : rest;
             output.Write(stamp);
-            output.Write(isPartial ? " stdout P "u8 : " stdout F "u8);
+            output.Write(isStderr?[done] == true ? " stderr"u8 : " stdout"u8);
+            output.Write(isPartial ? " P "u8 : " F "u8);
             output.Write(end > 0 && text[^1] == '\r' ? text[..^1] : text);
             output.Write("\n"u8);
             done += text.Length + (end >= 0 ? 1 : 0);

@@ -15,7 +15,10 @@ internal sealed class FileLogSource : LogSource
         _log = log;
         _indexPath = stem + ".idx";
         _floorPath = stem + ".floor";
+        Stderr = StderrMap.Open(stem);
     }
+
+    public override StderrMap? Stderr { get; }
 
     // Remembered, because an open log can outlive its pod's directory.
     public override long Floor =>
@@ -47,7 +50,9 @@ internal sealed class FileLogSource : LogSource
 
     protected override void Dispose(bool disposing)
     {
-        if (disposing) _log.Dispose();
+        if (!disposing) return;
+        _log.Dispose();
+        Stderr?.Dispose();
     }
 
     private static byte[] ReadShared(string path)

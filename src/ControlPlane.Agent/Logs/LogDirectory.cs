@@ -3,6 +3,7 @@ using System.Text;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Platform;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Logs;
 
@@ -27,7 +28,8 @@ internal sealed record LogDirectory(string Data, string Root)
     public string Containers => Path.Combine(Root, "containers");
 
     /// <summary>The names of this agent's directories in <see cref="Pods"/>.</summary>
-    public IEnumerable<string> Entries => Directory.GetDirectories(Ledger).Select(path => Path.GetFileName(path));
+    public IEnumerable<string> Entries =>
+        Directory.Exists(Ledger) ? Directory.GetDirectories(Ledger).Select(path => Path.GetFileName(path)) : [];
 
     private string Ledger => LedgerOf(Data);
 
@@ -35,7 +37,7 @@ internal sealed record LogDirectory(string Data, string Root)
     /// <param name="wanted">Absolute, relative to <paramref name="data"/>, or <see cref="Disabled"/>.</param>
     /// <param name="fallback">Used without a <paramref name="wanted"/> root, if it is writable.</param>
     /// <exception cref="IOException">The wanted root is not writable.</exception>
-    public static LogDirectory? Open(string data, string? wanted, string fallback = Disabled)
+    public static LogDirectory? Open(string data, string? wanted, string fallback = Disabled, ILogger? logger = null)
     {
         var root = wanted ?? fallback;
         var opened = root == Disabled
@@ -44,18 +46,21 @@ internal sealed record LogDirectory(string Data, string Root)
         {
             if (opened?.Root == data) throw new IOException("it is the agent's data directory");
             if (Find(data) is { } last && last != opened) last.Clear();
-            if (opened is null) return null;
-            opened.CreateRoots();
-            Directory.CreateDirectory(opened.Ledger);
-            if (Find(data) == opened) return opened;
-            AtomicFile.Write($"{opened.Ledger}/root", opened.Root, AtomicFile.OwnerOnly, Durability.PowerLoss);
+            opened?.CreateRoots();
+            return opened;
+        }
+        catch (IOException full) when (full.HResult == FileSyscalls.ErrNoSpace)
+        {
+            logger?.LogWarning("cannot write container logs to {Root} until space is freed there", root);
             return opened;
         }
         catch (Exception denied) when (denied is IOException or UnauthorizedAccessException)
         {
-            if (wanted is null) return null;
-            throw new IOException($"cannot write container logs to {root}: {denied.Message.TrimEnd('.')}; "
-                + $"set --log-dir to another directory, or to {Disabled}");
+            var message = $"cannot write container logs to {root}: {denied.Message.TrimEnd('.')}; "
+                + $"set --log-dir to another directory, or to {Disabled}";
+            if (wanted is not null) throw new IOException(message);
+            logger?.LogWarning("{Message}", message);
+            return null;
         }
     }
 
@@ -124,5 +129,8 @@ internal sealed record LogDirectory(string Data, string Root)
     private void CreateRoots()
     {
         foreach (var path in (string[])[Pods, Containers]) Directory.CreateDirectory(path).UnixFileMode = OwnerOnly;
+        if (Find(Data) == this) return;
+        Directory.CreateDirectory(Ledger);
+        AtomicFile.Write($"{Ledger}/root", Root, AtomicFile.OwnerOnly, Durability.PowerLoss);
     }
 }

@@ -92,6 +92,8 @@ internal sealed class LogRotator(TaskSupervisor tasks, TimeProvider time, long s
         const int hole = Native.FallocatePunchHole | Native.FallocateKeepSize;
         tracked.CannotBeBounded =
             Native.Fallocate(log, hole, dropped * DropSizeBytes, (wanted - dropped) * DropSizeBytes) != 0;
+        using var stderr = StderrMap.Open(tracked.Stem);
+        stderr?.Drop(wanted * DropSizeBytes);
     }
 
     private sealed class TrackedLog(string stem)

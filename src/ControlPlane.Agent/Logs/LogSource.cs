@@ -9,6 +9,9 @@ internal abstract class LogSource : IDisposable
     /// <summary>The current end offset.</summary>
     public abstract long Length { get; }
 
+    /// <summary>Null if the runtime does not separate the streams.</summary>
+    public virtual StderrMap? Stderr => null;
+
     /// <summary>Reads from an offset.</summary>
     /// <returns>The number of bytes read, or 0 at the current end.</returns>
     public abstract int Read(long offset, Span<byte> buffer);

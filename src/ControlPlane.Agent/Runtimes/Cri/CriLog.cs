@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Logs;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
@@ -39,7 +40,9 @@ internal static class CriLog
             }
 
             if (lines.IsEmpty) return;
-            var text = ExtractMessages(lines);
+            List<Range> errors = [];
+            var text = ExtractMessages(lines, errors);
+            using (var stderr = StderrMap.Open(stem)) stderr?.Mark(done[1], errors);
             RandomAccess.Write(log, text, done[1]);
             done[0] += lines.Length;
             done[1] += text.Length;
@@ -48,15 +51,19 @@ internal static class CriLog
         }
     }
 
-    private static ReadOnlySpan<byte> ExtractMessages(ReadOnlySpan<byte> lines)
+    /// <param name="errors">Receives the parts of the result that came from stderr.</param>
+    private static ReadOnlySpan<byte> ExtractMessages(ReadOnlySpan<byte> lines, List<Range> errors)
     {
         var text = new ArrayBufferWriter<byte>(lines.Length);
         foreach (var range in lines.Split((byte)'\n'))
         {
             var line = lines[range];
-            for (var word = 0; word < 2; word++) line = line[(line.IndexOf((byte)' ') + 1)..];
+            line = line[(line.IndexOf((byte)' ') + 1)..];
+            var (isStderr, start) = (line.StartsWith("stderr "u8), text.WrittenCount);
+            line = line[(line.IndexOf((byte)' ') + 1)..];
             text.Write(line[(line.IndexOf((byte)' ') + 1)..]);
             if (line is [(byte)'F', ..]) text.Write("\n"u8);
+            if (isStderr) errors.Add(start..text.WrittenCount);
         }
 
         return text.WrittenSpan;

@@ -1,6 +1,9 @@
 using System.IO.Compression;
+using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Runtimes.Cri;
+using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
@@ -46,6 +49,39 @@ public sealed class LogExporterTests : IDisposable
         using var oldest = new StreamReader(
             new GZipStream(File.OpenRead(_scratch["0.log.20260102-030410.gz"]), CompressionMode.Decompress));
         Assert.EndsWith(" F 4\n", oldest.ReadToEnd());
+    }
+
+    [Fact]
+    public void The_streams_that_containerd_reports_are_kept_wherever_a_poll_ends()
+    {
+        var random = new Random(1);
+        var records = Enumerable.Range(0, 200).Select(_ =>
+            $"{Stamp[..^3]}{(random.Next(2) == 0 ? "out" : "err")} F {new string('x', random.Next(12))}\n").ToList();
+        StderrMap.Create(_scratch["raw"]);
+        foreach (var part in string.Concat(records).Chunk(100))
+        {
+            File.AppendAllText(_scratch["raw.cri"], part);
+            CriLog.Copy(_scratch["raw"]);
+            if (random.Next(3) == 0) Copy("");
+        }
+
+        Copy("");
+        Assert.Equal(string.Concat(records), File.ReadAllText(_scratch["0.log"]));
+    }
+
+    [Fact]
+    public void A_directory_that_is_full_at_the_start_is_used_once_it_has_space()
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root");
+        var root = Directory.CreateDirectory(_scratch["log"]).FullName;
+        Assert.Equal(0, Native.Mount("tmpfs", root, "tmpfs", 0, "nr_inodes=1"));
+        List<string> warnings = [];
+        var directory = LogDirectory.Open(_scratch["a"], null, root, new LineLogger(warnings.Add));
+        Assert.Equal(0, Native.Unmount(root, Native.UnmountDetach));
+
+        Assert.Contains("until space is freed", Assert.Single(warnings));
+        directory!.Create(new() { Metadata = new() { Namespace = "n", Name = "p", Uid = "u" } }, "c", 0, _time);
+        Assert.Equal(["n_p_u"], LogDirectory.Find(_scratch["a"])!.Entries);
     }
 
     [Fact]
