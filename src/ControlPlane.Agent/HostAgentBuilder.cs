@@ -21,6 +21,7 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Http;
 using ControlPlane.Images.Registries;
 using ControlPlane.Platform;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;
 
@@ -29,7 +30,8 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
 {
     private readonly KnownServers _servers = new(options.Servers, options.DataDirectory, options.OnServersKnown);
     private readonly KubeletDirectory _kubelet = KubeletDirectory.Acquire(
-        options.DataDirectory, options.KubeletDirectory, Rootless.IsActive ? null : KubeletDirectory.Standard);
+        options.DataDirectory, options.KubeletDirectory,
+        Environment.IsPrivilegedProcess && !Rootless.IsActive ? KubeletDirectory.Standard : null);
 
     private LogDirectory? _logs;
     private ApiRelay? _relay;
@@ -44,10 +46,16 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var sources = CreateSourceReader(journal);
         var volumes = new ExternalVolumes(Path.GetFullPath(data), new(client, name, time),
             new(_kubelet, sources, journal, options.UsageInterval * 3, time, logger), tasks);
+        if (_kubelet.FallbackReason is { } reason)
+        {
+            logger.LogWarning("using {Root} for node plug-ins instead of {Standard}: {Reason}; set --kubelet-dir to "
+                + "choose, and --log-dir for log shippers", _kubelet.Root, KubeletDirectory.Standard, reason);
+        }
+
         _logs = LogDirectory.Open(Path.GetFullPath(data), options.LogDirectory,
-            _kubelet.Root == KubeletDirectory.Standard ? LogDirectory.Standard : LogDirectory.Disabled);
+            _kubelet.Root == KubeletDirectory.Standard ? LogDirectory.Standard : LogDirectory.Disabled, logger);
         var exporter = _logs is null ? null : new LogExporter(_logs, tasks, time);
-        var devices = new DeviceInventory(_kubelet.Root, tasks, time);
+        var devices = new DeviceInventory(data, tasks, time);
         var registrar = new DeviceRegistrar(_kubelet.DevicePlugins, devices, client, name, journal, time);
         List<IPluginHandler> plugins = [volumes.Drivers, devices];
         NodeInterface[] interfaces =
@@ -59,6 +67,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal, volumes)
         {
             Devices = new(Path.GetFullPath(data), devices, time),
+            HasDeviceCgroup = options.Runtime == AgentRuntime.Oci,
         };
         var runtime = CreateRuntime(node, network, sources, dependencies, journal);
         node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
@@ -66,10 +75,11 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
         status.HasMounts = volumes.HasMounts;
         var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
-        var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle);
+        var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle) { IsDeviceResource = devices.Manages };
         var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter)
         {
             LogExporter = exporter,
+            SharedVolumes = volumes,
         };
         var recovered = new RecoveredPods(runner, name, sources.CachedVolume, time, logger);
         var meter = new ProcessMeter(runner, runtime, name, time);
@@ -173,8 +183,16 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 dependencies, tasks, options.Time, options.LogSizeMaxBytes, CreateImageContainers(sources, journal),
                 network);
 
-    private string[] HiddenDirectories() =>
-        [.. options.HiddenDirectories, _kubelet.Root, .. _logs is null ? [] : new[] { _logs.Pods, _logs.Containers }];
+    private List<string> HiddenDirectories()
+    {
+        List<string> hidden = [.. options.HiddenDirectories, _kubelet.Root];
+        if (_logs is not null) hidden.AddRange([_logs.Pods, _logs.Containers]);
+
+        // The standard paths may belong to another agent on this host. Only root can read them.
+        var standard = new LogDirectory(options.DataDirectory, LogDirectory.Standard);
+        if (!Rootless.IsActive) hidden.AddRange([KubeletDirectory.Standard, standard.Pods, standard.Containers]);
+        return hidden;
+    }
 
     private HostInfo GetHostInfo(NodeIdentity node)
     {

@@ -43,10 +43,10 @@ internal sealed partial class DeviceInventory : IPluginHandler
     private readonly TimeProvider _time;
     private readonly DateTimeOffset _startedAt;
 
-    public DeviceInventory(string kubeletRoot, TaskSupervisor tasks, TimeProvider time)
+    public DeviceInventory(string data, TaskSupervisor tasks, TimeProvider time)
     {
         (_tasks, _time, _startedAt) = (tasks, time, time.GetUtcNow());
-        _namesFile = Path.Combine(kubeletRoot, "controlplane-device-resources");
+        _namesFile = Path.Combine(data, "device-resources");
         foreach (var name in File.Exists(_namesFile) ? File.ReadAllLines(_namesFile) : []) _endpoints[name] = null;
     }
 

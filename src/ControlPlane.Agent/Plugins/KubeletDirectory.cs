@@ -17,6 +17,9 @@ internal sealed class KubeletDirectory
     /// <summary>The name, in the data directory, of the file that has the path in use.</summary>
     public const string ChoiceName = "kubelet-dir";
 
+    /// <summary>The name, in the data directory, of the directory with a record of each mounted volume.</summary>
+    public const string JournalName = "mounts";
+
     private const UnixFileMode OwnerOnly = AtomicFile.OwnerOnly | UnixFileMode.UserExecute;
 
     private readonly string _data;
@@ -38,6 +41,15 @@ internal sealed class KubeletDirectory
 
     public string DevicePlugins => Path.Combine(Root, "device-plugins");
 
+    /// <summary>Why the agent does not use the preferred directory, or null.</summary>
+    public string? FallbackReason { get; private set; }
+
+    private bool HasPlugins => ((string[])[PluginsRegistry, Plugins, DevicePlugins]).Where(Directory.Exists)
+        .SelectMany(Directory.GetFileSystemEntries).Any(path => Path.GetFileName(path) != "kubelet.sock");
+
+    private bool HasVolumes => new DirectoryInfo(Path.Combine(_data, JournalName)) is { Exists: true } journal
+        && journal.EnumerateFiles("*.json").Any();
+
     private string OwnerFile => Path.Combine(Root, "controlplane-agent");
 
     private string SelfMountFile => Path.Combine(Root, "controlplane-self-mount");
@@ -45,16 +57,32 @@ internal sealed class KubeletDirectory
     /// <summary>Chooses and creates an agent's directory.</summary>
     /// <param name="wanted">The configured path, absolute or relative to <paramref name="data"/>, or null.</param>
     /// <param name="preferred">Used if no path is configured and it is available. Null if the agent lacks root.</param>
-    /// <exception cref="IOException">The configured directory has another owner, or is not writable.</exception>
+    /// <exception cref="IOException">The directory is unavailable, or volumes are mounted in another.</exception>
     public static KubeletDirectory Acquire(string data, string? wanted, string? preferred)
     {
         data = Path.GetFullPath(data);
         var (own, last) = (new KubeletDirectory(data, PrivateName), Find(data));
 
-        // An agent that has fallen back stays there, because its plug-ins are configured for that path.
-        var chosen = new KubeletDirectory(data, wanted ?? (last?.Root == own.Root ? null : preferred) ?? PrivateName);
+        // An agent that has fallen back stays there once something depends on that path.
+        if (wanted is null && preferred is not null && last?.Root == own.Root && (own.HasPlugins || own.HasVolumes))
+        {
+            (preferred, own.FallbackReason) = (null, "plug-ins or volumes already use this one");
+        }
+
+        var chosen = (wanted ?? preferred) is { } path ? new KubeletDirectory(data, path) : own;
+        if (last is { HasVolumes: true } && last.Root != chosen.Root)
+        {
+            throw new IOException($"cannot use {chosen.Root}: volumes are mounted in {last.Root}; start the agent with "
+                + $"--kubelet-dir {last.Root}, and drain the node first");
+        }
+
         var obstacle = chosen.Claim();
-        if (obstacle is not null && wanted is null) obstacle = (chosen = own).Claim();
+        if (obstacle is not null && wanted is null && last?.Root != chosen.Root)
+        {
+            own.FallbackReason = obstacle;
+            obstacle = (chosen = own).Claim();
+        }
+
         if (obstacle is not null)
         {
             throw new IOException($"cannot use {chosen.Root}: {obstacle}; choose another directory with --kubelet-dir");

@@ -109,6 +109,17 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
+        // Ignore the UID: right after a move, the cache may have the copy from before it got the claim's.
+        if (claim.Status.Phase is "Bound" or "Lost" && volume.Spec.ClaimRef is { } other
+            && (other.Namespace, other.Name) != (claim.Metadata.Namespace, claim.Metadata.Name))
+        {
+            if (claim.Status.Phase == "Lost") return;
+            SetPhase(plan, claim, "Lost");
+            plan.Event(claim, "Warning", "ClaimMisbound",
+                $"volume \"{name}\" is now bound to a different claim; restore its spec.claimRef, or delete this one");
+            return;
+        }
+
         var owner = volume.Spec.ClaimRef;
         if (owner?.Uid != claim.Metadata.Uid)
         {

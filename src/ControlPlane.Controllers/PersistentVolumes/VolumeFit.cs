@@ -37,17 +37,8 @@ internal static class VolumeFit
     public static string? MismatchOf(PersistentVolume volume, PersistentVolumeClaim claim)
     {
         if (volume.Metadata.IsBeingDeleted) return "is being deleted";
-        if (volume.Spec.ClaimRef is { } other)
-        {
-            // A claimRef without a UID reserves the volume for any claim with that name.
-            var isSame = other.Name == claim.Metadata.Name && other.Namespace == claim.Metadata.Namespace;
-            if (!isSame || other.Uid is { Length: > 0 } uid && uid != claim.Metadata.Uid)
-            {
-                return "already bound to a different claim.";
-            }
-        }
-        else if (volume.Status.Phase == "Released") return "is released and not yet available";
-
+        if (volume.IsReservedForOtherThan(claim.Metadata)) return "already bound to a different claim.";
+        if (volume is { Spec.ClaimRef: null, Status.Phase: "Released" }) return "is released and not yet available";
         if ((volume.Spec.StorageClassName ?? "") != (claim.Spec.StorageClassName ?? ""))
         {
             return $"is of storage class \"{volume.Spec.StorageClassName}\"";

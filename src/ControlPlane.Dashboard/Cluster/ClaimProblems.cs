@@ -28,7 +28,10 @@ internal static class ClaimProblems
     private static string? ReasonOf(ClusterSnapshot cluster, PersistentVolumeClaim claim)
     {
         var uid = claim.Metadata.Uid;
-        if (claim.Status.Phase == "Lost") return $"The PersistentVolume {claim.Spec.VolumeName} no longer exists.";
+        if (claim.Status.Phase == "Lost")
+        {
+            return $"The PersistentVolume {claim.Spec.VolumeName} no longer exists, or belongs to another claim.";
+        }
 
         // A later event, such as WaitForFirstConsumer, supersedes a warning.
         if (cluster.WarningsAbout(uid).Any()

@@ -22,6 +22,21 @@ public sealed class LogShippingTests
         spec: {containers: [{name: main, image: tools, command: [sleep, "1000"]}]}
         """;
 
+    [SlowFact(budgetSeconds: 120)]
+    public async Task A_host_process_does_not_see_the_standard_directories_of_another_agent()
+    {
+        const string paths = "/var/log/pods /var/log/containers /var/lib/kubelet";
+        await using var pool = new MachinePool { NodeGracePeriod = "40s" };
+        await pool.StartAsync("usual");
+        Assert.Equal("3\n", await pool.OnAsync("machine-1", "set -e; mount -t tmpfs own /var/log; mount -t tmpfs own "
+            + $"/var/lib; for path in {paths}; do mkdir -p $path/x; done; find {paths} -name x | wc -l"));
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, pool.KubeConfig, pool.Scratch);
+        await kubectl.OkWithInputAsync(Pods.Split("---")[1], "apply", "-f", "-");
+        await kubectl.OkAsync("wait", "-n", "kube-public", "pod/peek", "--for=condition=Ready");
+        Assert.Empty(
+            await kubectl.OkAsync("exec", "-n", "kube-public", "peek", "--", "sh", "-c", $"find {paths} -name x"));
+    }
+
     [SlowFact(budgetSeconds: 180)]
     public async Task Rsyslog_ships_each_line_once_with_its_labels_across_an_agent_restart_and_a_rotation()
     {

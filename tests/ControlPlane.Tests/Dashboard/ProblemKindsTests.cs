@@ -82,7 +82,7 @@ public sealed class ProblemKindsTests
         var block = Add("PersistentVolumeClaim", "ns/block", "spec: {storageClassName: local}");
         Add("Event", "ns/e", $"type: Warning, message: use Filesystem, involvedObject: {{uid: {block.Uid}}}");
         AssertProblems(
-            "lost has lost its volume: The PersistentVolume v no longer exists.",
+            "lost has lost its volume: The PersistentVolume v no longer exists, or belongs to another claim.",
             "block is not bound: use Filesystem", "typo is not bound: The storage class fast does not exist.");
     }
 

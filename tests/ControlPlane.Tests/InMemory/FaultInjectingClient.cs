@@ -34,6 +34,9 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
     /// <summary>Returns a task that blocks the watches of a kind until it completes.</summary>
     public Func<ResourceDescriptor, Task> DelayOf { get; set; } = _ => Task.CompletedTask;
 
+    /// <summary>Returns a task that blocks a watch before one event until it completes.</summary>
+    public Func<WatchEvent, Task> DelayOfChange { get; set; } = _ => Task.CompletedTask;
+
     /// <summary>The kinds for which a bookmark was requested.</summary>
     public Channel<ResourceDescriptor> BookmarkRequests { get; } = Channel.CreateUnbounded<ResourceDescriptor>();
 
@@ -75,6 +78,7 @@ internal class FaultInjectingClient(IResourceClient api) : IResourceClient
         await foreach (var change in api.WatchAsync(resource, query, afterRevision, open.Token))
         {
             await DelayOf(resource).WaitAsync(open.Token);
+            await DelayOfChange(change).WaitAsync(open.Token);
             yield return change;
         }
 

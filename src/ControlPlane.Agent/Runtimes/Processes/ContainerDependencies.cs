@@ -21,6 +21,9 @@ internal sealed class ContainerDependencies(
 
     public required DeviceAllocator Devices { get; init; }
 
+    /// <summary>Whether the runtime enforces <see cref="BindMount.DevicePermissions"/>.</summary>
+    public bool HasDeviceCgroup { get; init; }
+
     /// <summary>
     /// Reads the objects that the container references and populates its volumes. Throws the exceptions that
     /// <see cref="StartFailures"/> handles.
@@ -67,6 +70,13 @@ internal sealed class ContainerDependencies(
                     + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim, "
                     + "ephemeral, csi and nfs"),
             };
+        }
+
+        foreach (var (name, _) in container.VolumeDevices.Where(device => readOnly.Contains(device.Name)))
+        {
+            if (HasDeviceCgroup || IsReadOnlyDevice(paths[name])) continue;
+            throw new VolumeMountException(name, "it is readOnly, but its driver provides a writable device, which "
+                + "this runtime cannot restrict; use a node with --runtime oci, or remove readOnly");
         }
 
         // After the volumes, so that waiting for one does not repeat a plug-in's PreStartContainer.
@@ -117,6 +127,11 @@ internal sealed class ContainerDependencies(
         }
     }
 
+    // A read-only bind mount does not prevent writes to a device.
+    private static bool IsReadOnlyDevice(string path) =>
+        FileSyscalls.StatusOf(MountTable.RealPath(path)) is { Device: var (major, minor) }
+        && $"/sys/dev/block/{major}:{minor}/ro" is var flag && File.Exists(flag) && File.ReadAllText(flag) == "1\n";
+
     private static string WithFsGroup(Pod pod, string directory)
     {
         if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return directory;
@@ -145,7 +160,10 @@ internal sealed class ContainerDependencies(
         if (volume.Spec.Local is { } local)
         {
             var path = HostPaths.Prepare(claim, new(local.Path, "Directory"));
-            return request.IsReadOnly ? path : WithFsGroup(pod, path);
+
+            // As in the kubelet, a restart keeps the modes that the container has set.
+            var isRestart = new PodDirectory(data, pod.Metadata.Uid).HasRun(container.Name);
+            return request.IsReadOnly || isRestart ? path : WithFsGroup(pod, path);
         }
 
         if (volume.LocalNode == node.Name)

@@ -329,7 +329,7 @@ internal sealed class ProcessRuntime : IHostRuntime
             mounts = TerminationMessages.AddMount(mounts, specification, stem);
         }
 
-        var sandbox = Sandbox.Of(directory, specification, mounts, _hidden);
+        var sandbox = Sandbox.Of(directory, specification, mounts, [.. _hidden.Where(Directory.Exists)]);
         _mountPoints.Acquire(stem, sandbox.OnHost);
         try
         {

@@ -41,7 +41,8 @@ internal sealed class CsiMounter(
                 + "must list it in spec.volumeLifecycleModes");
         }
 
-        if (request.AccessMode == "ReadWriteOncePod" && Record.Publications.Any(one => one.Target != target))
+        if (request.AccessMode == "ReadWriteOncePod"
+            && Record.Publications.Any(one => one.PodUid != publication.PodUid))
         {
             throw new IOException("the volume is ReadWriteOncePod, and another pod uses it; delete that pod");
         }

@@ -1,5 +1,8 @@
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Platform;
 
@@ -8,12 +11,13 @@ namespace ControlPlane.Agent.Volumes.External;
 /// <summary>The CSI and NFS volumes of this node, each with its own <see cref="VolumeWorker"/>. Thread-safe.</summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext context, TaskSupervisor tasks)
+    : ISharedVolumes
 {
     private const string TaskName = "volume-mount";
 
     private static readonly TimeSpan RepairInterval = TimeSpan.FromSeconds(5);
 
-    private readonly string _directory = Path.Combine(data, "mounts");
+    private readonly string _directory = Path.Combine(data, KubeletDirectory.JournalName);
     private readonly VolumesInUse _inUse = new(api);
     private readonly Dictionary<string, VolumeWorker> _workers = [];
     private PodRunner? _pods;
@@ -66,13 +70,27 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
         if (MountTable.Contains(context.Kubelet.Root, Path.GetFullPath(hostPath))) context.Kubelet.MakeShared();
     }
 
-    /// <summary>Returns whether a pod has a volume that is not completely unmounted.</summary>
+    public async Task<bool> IsForceDeletedAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var known = pod.Metadata;
+            var latest = await api.FindAsync(new(Pod.Resource, known.Namespace, known.Name), cancellationToken);
+            return latest?.Uid != known.Uid || latest.As<Pod>().Metadata.DeletionGracePeriodSeconds == 0;
+        }
+        catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException)
+        {
+            // An agent may not read a successor with the same name, unless it is bound to its node.
+            return failure is ApiException { Status.Code: 403 };
+        }
+    }
+
     public bool HasMounts(string podUid)
     {
         lock (_workers) return _workers.Values.Any(worker => worker.Serves(podUid));
     }
 
-    /// <inheritdoc cref="Plugins.KubeletDirectory.UnmountVolumes"/>
+    /// <inheritdoc cref="KubeletDirectory.UnmountVolumes"/>
     public void UnmountAll() => context.Kubelet.UnmountVolumes();
 
     public IReadOnlyList<VolumeUsage> Usage()

@@ -87,7 +87,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
     public async Task SyncAsync(PodRunner pods, bool knowsAllPods, CancellationToken cancellationToken)
     {
         var all = _consumers.Values.Select(one => (Consumer: one, Actor: pods.Find(one.Publication.PodUid))).ToList();
-        if (!_isDetached && all.Exists(one => IsDue(one.Consumer) || one.Actor?.State?.Stop?.Cause == StopCause.Gone))
+        if (!_isDetached && all.Exists(one => IsDue(one.Consumer)))
         {
             await TryAsync(_check, null, "FailedAttachmentCheck",
                 async () => _isDetached = await mounter.IsDetachedAsync(cancellationToken), cancellationToken);

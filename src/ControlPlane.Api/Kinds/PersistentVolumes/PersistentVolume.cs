@@ -63,6 +63,11 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     [JsonIgnore]
     public bool IsMultiNode => Spec.AccessModes.Contains("ReadWriteMany") || Spec.AccessModes is ["ReadOnlyMany"];
 
+    /// <summary>Returns whether <c>claimRef</c> names another claim. Without a UID, only the name counts.</summary>
+    public bool IsReservedForOtherThan(ObjectMeta claim) => Spec.ClaimRef is { } owner
+        && (owner.Name != claim.Name || owner.Namespace != claim.Namespace
+            || (owner.Uid is { Length: > 0 } uid && uid != claim.Uid));
+
     /// <summary>The deprecated name of <c>LocalNode</c>.</summary>
     [Obsolete("Use LocalNode.")]
     [JsonIgnore]

@@ -22,11 +22,37 @@ public sealed class KubeletDirectoryTests : IDisposable
         Assert.Equal(Standard, Acquire("a").Root);
         Assert.Contains($"--data {_scratch["a"]}", Assert.Throws<IOException>(() => Acquire("b", Standard)).Message);
 
+        Directory.CreateDirectory(_scratch["b/kubelet/plugins/driver"]);
         Acquire("a").Release();
         Assert.Equal(_scratch["b/kubelet"], Acquire("b").Root);
         Assert.Equal(Standard, Acquire("c").Root);
         Directory.Delete(_scratch["c"], recursive: true);
         Assert.Equal(Standard, Acquire("b", Standard).Root);
+    }
+
+    [Fact]
+    public void An_agent_without_plugins_returns_to_the_standard_directory_and_never_falls_back_from_its_own()
+    {
+        var dev = Acquire("dev");
+        Assert.Contains($"--data {_scratch["dev"]}", Acquire("a").FallbackReason);
+        File.WriteAllText(_scratch["a/kubelet/device-plugins/kubelet.sock"], "");
+        dev.Release();
+        Assert.Equal(Standard, Acquire("a").Root);
+
+        Directory.Delete($"{Standard}/pods");
+        File.WriteAllText($"{Standard}/pods", "");
+        Assert.Contains($"{Standard}/pods", Assert.Throws<IOException>(() => Acquire("a")).Message);
+    }
+
+    [Fact]
+    public void The_directory_cannot_change_while_a_volume_is_mounted()
+    {
+        Acquire("a");
+        File.WriteAllText($"{Directory.CreateDirectory(_scratch["a/mounts"]).FullName}/v.json", "");
+        Assert.Contains($"--kubelet-dir {Standard},", Assert.Throws<IOException>(() => Acquire("a", "new")).Message);
+        Assert.Equal(Standard, Acquire("a").Root);
+        File.Delete(_scratch["a/mounts/v.json"]);
+        Assert.Equal(_scratch["a/new"], Acquire("a", "new").Root);
     }
 
     [Fact]

@@ -4,8 +4,11 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Volumes.External;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Csi;
+using ControlPlane.Tests.Agent.Devices;
 using ControlPlane.Tests.Agent.Plugins;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.Controllers.PersistentVolumes;
@@ -18,6 +21,7 @@ namespace ControlPlane.Tests.Agent.Volumes;
 public sealed class CsiVolumeTests : IAsyncDisposable
 {
     private const long Bind = 4096;
+    private const string FlushOnSigterm = "cd /tmp/v; trap 'echo flushed > file' TERM; sleep 100 & : > started; wait";
 
     private static readonly string Attachment =
         $"volumeattachments/{CsiKinds.AttachmentName(new("d.test", "data"), "n1")}";
@@ -136,6 +140,91 @@ public sealed class CsiVolumeTests : IAsyncDisposable
         Assert.Equal(["Unpublish data", "Unstage data", "Stage data", "Publish data"], _calls.Take(4));
     }
 
+    [Theory(Explicit = true)]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_pod_that_was_deleted_by_force_cannot_flush_to_a_volume_without_an_attachment(bool isReplayed)
+    {
+        await StartAsync("attachRequired: false");
+        AddPod("p", "data", FlushOnSigterm, grace: 100);
+        await _cluster.UntilAsync("po/p", _ => File.Exists($"{_disk}/started"));
+        await _agent.UntilAsync("p", "Running");
+
+        // The watch delivers the start of the deletion after the pod is gone, and its end later still.
+        var (start, end) = (new TaskCompletionSource(), new TaskCompletionSource());
+        if (isReplayed)
+        {
+            _cluster.Api.DelayOfChange = change => change.Type == WatchEventType.Deleted ? end.Task : start.Task;
+            _cluster.Api.DeletePod("p", 100);
+        }
+
+        _cluster.Delete("po/p");
+        start.SetResult();
+        await UntilCalledAsync("Unstage data");
+        Assert.Equal("kept\n", File.ReadAllText($"{_disk}/file"));
+        end.SetResult();
+        await _cluster.UntilAsync("po/p", _ => _agent.Host.PodCount == 0);
+    }
+
+    [Fact(Explicit = true)]
+    public async Task An_ordinary_deletion_keeps_its_grace_period()
+    {
+        await StartAsync("attachRequired: false");
+        AddPod("p", "data", FlushOnSigterm);
+        await _cluster.UntilAsync("po/p", _ => File.Exists($"{_disk}/started"));
+        _cluster.Api.DeletePod("p", 100);
+        await _cluster.UntilAsync("po/p", pod => pod is null);
+        Assert.Equal("flushed\n", File.ReadAllText($"{_disk}/file"));
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_volume_that_is_given_to_another_claim_is_not_mounted_until_it_is_given_back()
+    {
+        await StartAsync("attachRequired: false");
+        await UntilClaimAsync("Bound");
+        var owner = _cluster.Find("pv/data").At("spec", "claimRef")!.ToJsonString();
+
+        // The agent must not rely on the binder.
+        _cluster.Api.Reject = (_, key) => key.Name == "data" ? ApiErrors.Forbidden(key.Resource, "data", "") : null;
+        _cluster.Patch("pv/data", "spec: {claimRef: {namespace: other, uid: null}}");
+        AddPod("p", "data", "true");
+        await _cluster.UntilAsync("po/p", pod => $"{pod}".Contains("is not bound"));
+        Assert.Empty(_calls);
+        _cluster.Api.Reject = (_, _) => null;
+        await UntilClaimAsync("Lost");
+
+        _cluster.Patch("pv/data", $"spec: {{claimRef: {owner}}}");
+        await _agent.UntilAsync("p", "Succeeded");
+
+        Task UntilClaimAsync(string phase) =>
+            _cluster.UntilAsync("pvc/data", claim => claim.Text("status", "phase") == phase);
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_pod_waits_for_its_volume_and_for_a_restarting_device_plugin_which_prepares_the_device_once()
+    {
+        await StartAsync();
+        await using var plugin = new TestDevicePlugin($"{Kubelet}/device-plugins", "example.com/w", "a");
+        plugin.OnAllocate = grant => Task.Run(grant.Nodes.Clear);
+        await plugin.StartAsync();
+        await plugin.DisposeAsync();
+        await _agent.Host.DisposeAsync();
+        _cluster.Patch("no/n1", "status: {capacity: {example.com/w: '1'}, allocatable: {example.com/w: '0'}}");
+        File.Delete($"{Kubelet}/device-plugins/kubelet.sock");
+        await (_agent = NewAgent(_agent.Data)).Host.StartAsync(default);
+
+        AddPod("p", "data", "test $DEVICES = a", limits: "example.com/w: 1");
+        await _cluster.UntilAsync("po/p", pod => $"{pod}".Contains("to be attached"));
+        await plugin.StartAsync();
+        await _cluster.UntilAsync("no/n1", node => node.Text("status", "allocatable", "example.com/w") == "1");
+        await AttachAsync();
+        await _agent.UntilAsync("p", "Succeeded");
+        Assert.Single(plugin.Calls, "PreStartContainer a");
+
+        // The next owner of the kubelet directory must not inherit the resource.
+        Assert.Equal("example.com/w", File.ReadAllText($"{_agent.Data}/device-resources"));
+    }
+
     [Fact(Explicit = true)]
     public async Task A_pod_gets_its_volume_again_after_all_mounts_were_lost()
     {
@@ -165,14 +254,17 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     }
 
     [Fact(Explicit = true)]
-    public async Task A_local_PersistentVolume_gets_the_fsGroup()
+    public async Task A_local_PersistentVolume_gets_the_fsGroup_but_not_again_when_its_container_restarts()
     {
         await StartAsync();
         _cluster.AddVolume("local", $"local: {{path: {_disk}}}, nodeAffinity: {{required: {{nodeSelectorTerms: "
             + "[{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}");
         _cluster.AddClaim("local", "storageClassName: '', volumeName: local");
-        AddPod("p", "local", "test `stat -c %g /tmp/v/file` = 7");
+        AddPod("p", "local", "cd /tmp/v; test -e ran && exit; touch ran; chmod 700 . file; false", policy: "OnFailure");
         await _agent.UntilAsync("p", "Succeeded");
+        Assert.Equal((UnixFileMode)0x1c0, File.GetUnixFileMode($"{_disk}/file"));
+        AddPod("next", "local", "test `stat -c %g:%a /tmp/v/file` = 7:760");
+        await _agent.UntilAsync("next", "Succeeded");
     }
 
     [Fact]
@@ -220,13 +312,15 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     private Task UntilCalledAsync(string prefix, int count = 1) => TestAgent.UntilAsync(
         () => _calls.Count(call => call.StartsWith(prefix)) >= count, () => string.Join('\n', _calls));
 
-    private void AddPod(string name, string claim, string script, int grace = 1, string policy = "Never") =>
+    private void AddPod(
+        string name, string claim, string script, int grace = 1, string policy = "Never", string limits = "") =>
         _cluster.Api.AddPod(name, TestAgent.Sh(script, policy,
             main => main["volumeMounts"] = new JsonArray(RuntimeNode.Parse("{name: v, mountPath: /tmp/v}")),
             pod =>
             {
                 var volume = RuntimeNode.Parse($"{{name: v, persistentVolumeClaim: {{claimName: {claim}}}}}");
                 (pod["volumes"], pod["terminationGracePeriodSeconds"]) = (new JsonArray(volume), grace);
+                pod["containers"]![0]!["resources"] = RuntimeNode.Parse($"limits: {{{limits}}}");
                 pod["securityContext"] = RuntimeNode.Parse("fsGroup: 7");
             }));
 

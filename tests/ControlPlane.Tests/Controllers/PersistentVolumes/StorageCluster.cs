@@ -22,7 +22,7 @@ internal sealed class StorageCluster : IAsyncDisposable
         Create("ns/kube-system", "");
         Api.Create(KeyOf("cm/").Resource, RuntimeNode.Parse($$"""
             metadata: {name: controlplane-features, namespace: kube-system}
-            data: {volume-scheduling: '{{(schedulesVolumes ? "true" : "false")}}'}
+            data: {volume-scheduling: '{{(schedulesVolumes ? "true" : "false")}}', device-plugins: 'true'}
             """));
         _running = new ControllerRuntime(Api).RunAsync(_stop.Token);
     }
