@@ -30,7 +30,9 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
         if (_member.Running is { } process && _member.PausedUntil <= cluster.Schedule.Now
             && _lastPolled != (process, process.PublishedCount))
         {
-            Poll(process);
+            // A read of archived history returns one chunk, whatever its limit. Real watchers continue at once.
+            do Poll(process);
+            while (cluster.Nemesis.IsCalm && _cursor < process.View.Revision);
         }
 
         Start();
