@@ -38,6 +38,13 @@ internal static class HttpHandlers
         return handler;
     }
 
+    /// <summary>
+    /// Returns the <c>Host</c> header for one of the cluster's own servers. .NET resumes no TLS session with an IP
+    /// address, so that is replaced with a name that the cluster's CA issues to all servers and only to them.
+    /// </summary>
+    public static string ResumableHostOf(Uri server) =>
+        server.HostNameType == UriHostNameType.Dns ? server.Authority : "kubernetes.default.svc";
+
     /// <summary>Returns the policy for servers that a user has configured. A proxy cannot reach our loopback.</summary>
     public static ProxyPolicy ProxyFor(params IEnumerable<Uri> servers) =>
         servers.All(server => server.IsLoopback) ? ProxyPolicy.Direct : ProxyPolicy.FromEnvironment;

@@ -6,7 +6,7 @@ namespace ControlPlane.Benchmarks.Fleets;
 /// <summary>The generator processes that run the agents. See <see cref="FleetMain"/>.</summary>
 internal sealed class Fleet : IAsyncDisposable
 {
-    // An agent has four sockets, and a process may have as few as 8,192 file descriptors.
+    // An agent has up to four sockets, and a process may have as few as 8,192 file descriptors.
     private const int NodesPerProcessMax = 1700;
 
     private int _queryCount;

@@ -169,6 +169,8 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
     {
         if (managed.LastAck is not { } ack) return false;
         if (ack.SentAt > managed.RenewedAt) managed.RenewedAt = managed.CheckedAt = ack.SentAt;
+        // The leader acknowledges only ready nodes, so an outage before that left no status to repair.
+        if (ack.SentAt > managed.LeaseWrittenAt) managed.HasFailed = false;
         return due - ack.SentAt < 2 * _schedule.Interval && due - managed.LeaseWrittenAt < LeaseIntervalOf(managed)
             && !managed.HasFailed && !HasPressureChanged(managed);
     }

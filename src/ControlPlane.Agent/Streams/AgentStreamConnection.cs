@@ -7,6 +7,7 @@ using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
+using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
@@ -30,30 +31,70 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     // Requests are short, so anything larger is invalid.
     private const int MessageSizeMaxBytes = 64 * 1024;
 
-    private readonly Uri _address;
+    private readonly ServerAffinity? _shared;
+    private readonly ServerMonitor? _monitor;
     private readonly StreamSettings _settings;
     private readonly IReadOnlyList<string> _nodes;
     private readonly LogHandler _logs;
     private readonly SessionHandler _sessions;
     private readonly IUsageMeter _meter;
     private readonly Action<AgentSettings> _onSettings;
+    private readonly CancellationToken _agentStopping;
     private readonly TaskSupervisor _tasks;
+    private volatile Uri _address;
+    private volatile Session? _session;
+    private double _graceSeconds;
 
-    public AgentStreamConnection(Uri address, StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs,
-        SessionHandler sessions, IUsageMeter meter, Action<AgentSettings> onSettings)
+    /// <param name="server">Null for the agent's only stream, which is part of its API connection.</param>
+    public AgentStreamConnection(Uri? server, StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs,
+        SessionHandler sessions, IUsageMeter meter, Action<AgentSettings> onSettings, CancellationToken agentStopping)
     {
+        _agentStopping = agentStopping;
         _sessions = sessions;
         _meter = meter;
         _onSettings = onSettings;
-        _address = address;
+        _address = StreamAddress(server ?? settings.Connection!.CurrentServer);
         _settings = settings;
         _nodes = nodes;
         _logs = logs;
         _tasks = new(settings.Logger, settings.Time);
+        if (server is null)
+        {
+            _shared = settings.Connection!.Affinity;
+            _monitor = new(settings.Connection, settings.Time, settings.Logger);
+            _tasks.Run("server-monitor", _monitor.RunAsync);
+        }
+
         _tasks.Run("agent-stream", stopping => Task.Run(() => RunAsync(stopping)));
     }
 
+    /// <summary>Whether closing the stream would interrupt a log.</summary>
+    public bool HasRequests => _session is { HasRequests: true };
+
     public ValueTask DisposeAsync() => _tasks.DisposeAsync();
+
+    private static Uri StreamAddress(Uri server) =>
+        new($"{(server.Scheme == Uri.UriSchemeHttp ? "ws" : "wss")}://{server.Authority}{AgentStream.Path}");
+
+    private Task<WebSocket> DialAsync(Uri address, CancellationToken cancellationToken) =>
+        (_settings.ConnectAsync ?? AgentStreams.ConnectAnonymouslyAsync)(address, cancellationToken);
+
+    private async Task<WebSocket> OpenAsync(CancellationToken cancellationToken)
+    {
+        if (_shared is null) return await DialAsync(_address, cancellationToken);
+        var (socket, address) = await _shared.OpenSocketAsync(AgentStream.Path, cancellationToken);
+        _address = StreamAddress(address);
+        return socket;
+    }
+
+    private void OnMessage(AgentStreamMessage message)
+    {
+        _monitor?.OnMessage(message);
+        if (message.Heard is { } ack) _settings.OnHeartbeatAck(ack);
+        if (message.Settings is not { } settings) return;
+        _graceSeconds = settings.NodeGraceSeconds;
+        _onSettings(settings);
+    }
 
     private async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -61,16 +102,15 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         while (!cancellationToken.IsCancellationRequested)
         {
             long? openedAt = null;
+            var epoch = _shared is null ? 0 : await _shared.WhenConnectedAsync(cancellationToken);
             try
             {
-                using var socket = await (_settings.ConnectAsync
-                    ?? AgentStreams.ConnectAnonymouslyAsync)(_address, cancellationToken);
-                await using var session =
-                    new Session(socket, _logs, _meter, _onSettings, ServeSessionAsync, _settings.Status);
+                using var socket = await OpenAsync(cancellationToken);
+                await using var session = _session = new(socket, _logs, _meter, ServeSessionAsync, _settings.Status);
                 openedAt = _settings.Time.GetTimestamp();
                 foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
                 {
-                    var hello = new AgentHello(nodes, IsMore: index > 0) { HasPing = true };
+                    var hello = new AgentHello(nodes, index > 0) { HasPing = true, IsOnlyStream = _shared is not null };
                     await session.SendAsync(new() { Hello = hello }, cancellationToken);
                 }
 
@@ -79,7 +119,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                     _settings.Logger.LogInformation("log stream to {Server} reconnected", _address.Authority);
                 }
 
-                await session.RunAsync(SendHeartbeatsAsync, _settings.OnHeartbeatAck, cancellationToken);
+                await session.RunAsync(SendHeartbeatsAsync, OnMessage, cancellationToken);
                 throw new WebSocketException(
                     socket.CloseStatusDescription is { Length: > 0 } reason
                         ? $"the server closed it: {reason}"
@@ -88,6 +128,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             catch (Exception exception)
                 when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
+                _monitor?.OnClosed();
+                _shared?.OnInterrupted(epoch);
                 if (openedAt is { } start && _settings.Time.GetElapsedTime(start) >= StableAfter) failures = 0;
                 if (failures == 0)
                 {
@@ -102,11 +144,11 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     }
 
     /// <summary>Sends heartbeats for all nodes four times per grace period, until the session ends.</summary>
-    private async Task SendHeartbeatsAsync(Session session, AgentSettings server, CancellationToken cancellationToken)
+    private async Task SendHeartbeatsAsync(Session session, CancellationToken cancellationToken)
     {
-        var interval = Saturating.TimerWait(Saturating.Seconds(server.NodeGraceSeconds / 4));
-        while (interval > TimeSpan.Zero)
+        while (_graceSeconds > 0)
         {
+            var interval = Saturating.TimerWait(Saturating.Seconds(_graceSeconds / 4));
             var wereRegistered = _settings.WhenRegistered.IsCompleted;
             foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
             {
@@ -134,9 +176,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         }.Uri;
         try
         {
-            using var socket = await (_settings.ConnectAsync
-                ?? AgentStreams.ConnectAnonymouslyAsync)(address, _tasks.Stopping);
-            await _sessions.ServeAsync(socket, _tasks.Stopping);
+            using var socket = await DialAsync(address, _agentStopping);
+            await _sessions.ServeAsync(socket, _agentStopping);
         }
         catch (Exception exception) when (exception is WebSocketException or OperationCanceledException or IOException
             or JsonException)
@@ -147,7 +188,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     }
 
     /// <summary>One connected socket and its active requests.</summary>
-    private sealed class Session(WebSocket socket, LogHandler logs, IUsageMeter meter, Action<AgentSettings> onSettings,
+    private sealed class Session(WebSocket socket, LogHandler logs, IUsageMeter meter,
         Func<string, Task> serveSession, AgentStatusReader status) : IAsyncDisposable
     {
         private readonly MessageSocket _socket = new(socket, MessageSizeMaxBytes);
@@ -158,18 +199,16 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         // Not awaited by the receive loop, because a slow log reader can block sends.
         private Task _pong = Task.CompletedTask;
 
-        public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> heartbeat,
-            Action<BeatAnswer> onHeartbeatAck, CancellationToken cancellationToken)
+        public bool HasRequests => !_requests.IsEmpty;
+
+        public async Task RunAsync(Func<Session, CancellationToken, Task> heartbeat,
+            Action<AgentStreamMessage> onMessage, CancellationToken cancellationToken)
         {
             while (await _socket.ReceiveAsync(cancellationToken) is var (_, bytes)
                 && JsonSerializer.Deserialize(bytes.Span, AgentStreamJson.Default.AgentStreamMessage) is { } message)
             {
-                if (message.Settings is { } settings)
-                {
-                    onSettings(settings);
-                    _heartbeatLoop ??= heartbeat(this, settings, _ending.Token);
-                }
-                else if (message.Heard is { } ack) onHeartbeatAck(ack);
+                onMessage(message);
+                if (message.Settings is not null) _heartbeatLoop ??= heartbeat(this, _ending.Token);
                 else if (message.Ping is true && _pong.IsCompleted) _pong = SendAsync(message, _ending.Token);
                 else if (message.OpenLog is { } log)
                 {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net.WebSockets;
+using System.Threading.Channels;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
@@ -11,8 +12,8 @@ using ControlPlane.Platform;
 namespace ControlPlane.Agent.Streams;
 
 /// <summary>
-/// Keeps a stream open to every server, so that any of them can serve logs. The servers come from Endpoints
-/// <c>default/kubernetes</c>, or from the configuration while that lists none.
+/// Keeps one stream open on the API connection, or one to every server while they cannot relay (ADR 4). The servers
+/// come from Endpoints <c>default/kubernetes</c>, or from the configuration while that lists none.
 /// </summary>
 internal sealed class AgentStreams : IAsyncDisposable
 {
@@ -22,9 +23,12 @@ internal sealed class AgentStreams : IAsyncDisposable
     private readonly SessionHandler _sessions;
     private readonly IUsageMeter _meter;
     private readonly Action<TimeSpan> _onGracePeriod;
-    private readonly ConcurrentDictionary<Uri, TimeSpan> _gracePeriods = new();
+    private readonly ConcurrentDictionary<Uri, AgentSettings> _announced = new();
     private readonly TaskSupervisor _tasks;
     private readonly Dictionary<Uri, AgentStreamConnection> _connections = [];
+
+    // One pending signal suffices, since the reader uses the latest servers.
+    private readonly Channel<bool> _discovered = Channel.CreateBounded<bool>(1);
 
     /// <param name="onGracePeriod">Called with the shortest node grace period that any server announced.</param>
     public AgentStreams(StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs, SessionHandler sessions,
@@ -39,42 +43,76 @@ internal sealed class AgentStreams : IAsyncDisposable
         _tasks = new(settings.Logger, settings.Time);
     }
 
-    public void Start() => _tasks.Run("server-discovery", DiscoveryLoopAsync);
-
-    public async ValueTask DisposeAsync()
+    public void Start()
     {
-        await _tasks.DisposeAsync();
-        foreach (var connection in _connections.Values) await connection.DisposeAsync();
+        _tasks.Run("agent-streams", ConnectLoopAsync);
+        _tasks.Run("server-discovery", DiscoveryLoopAsync);
     }
+
+    public ValueTask DisposeAsync() => _tasks.DisposeAsync();
 
     private async Task DiscoveryLoopAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
-            await ConnectAsync();
             if (await DiscoverAsync(cancellationToken) is { } listed) _settings.Servers.Set(listed);
-            await ConnectAsync();
+            _discovered.Writer.TryWrite(true);
             await Task.Delay(_settings.DiscoveryInterval.Current, _settings.Time, cancellationToken);
         }
     }
 
-    private async Task ConnectAsync()
+    private async Task ConnectLoopAsync(CancellationToken cancellationToken)
     {
-        var servers = _settings.Servers.All;
-        foreach (var server in servers)
+        while (true)
         {
-            if (!_connections.ContainsKey(server))
+            if (_settings.Connection is not null) await UseOneStreamAsync(cancellationToken);
+            try
             {
-                _connections[server] = new(StreamAddress(server), _settings, _nodes, _logs, _sessions, _meter,
-                    settings => OnServerSettings(server, settings));
+                _discovered.Reader.TryRead(out _);
+                do
+                {
+                    await ConnectAsync(_settings.Servers.All);
+                    await _discovered.Reader.ReadAsync(cancellationToken);
+                }
+                while (!CanUseOneStream());
+            }
+            finally
+            {
+                await ConnectAsync([]);
             }
         }
+    }
 
-        foreach (var gone in _connections.Keys.Where(server => !servers.Contains(server)).ToList())
+    /// <summary>Returns when the server announces that it does not relay.</summary>
+    private async Task UseOneStreamAsync(CancellationToken cancellationToken)
+    {
+        var insufficient = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var stream = Open(null, settings =>
+        {
+            if (settings.NodeGraceSeconds > 0) _onGracePeriod(Saturating.Seconds(settings.NodeGraceSeconds));
+            if (!settings.Relays) insufficient.TrySetResult();
+        });
+        await insufficient.Task.WaitAsync(cancellationToken);
+    }
+
+    private bool CanUseOneStream() => _settings.Connection is not null && !_announced.IsEmpty
+        && _announced.Values.All(settings => settings.Relays) && !_connections.Values.Any(one => one.HasRequests);
+
+    private AgentStreamConnection Open(Uri? server, Action<AgentSettings> onSettings) =>
+        new(server, _settings, _nodes, _logs, _sessions, _meter, onSettings, _tasks.Stopping);
+
+    private async Task ConnectAsync(IReadOnlyList<Uri> servers)
+    {
+        foreach (var server in servers.Where(server => !_connections.ContainsKey(server)))
+        {
+            _connections[server] = Open(server, settings => OnServerSettings(server, settings));
+        }
+
+        foreach (var gone in _connections.Keys.Except(servers).ToList())
         {
             if (!_connections.Remove(gone, out var connection)) continue;
             await connection.DisposeAsync();
-            _gracePeriods.TryRemove(gone, out _);
+            _announced.TryRemove(gone, out _);
         }
     }
 
@@ -82,8 +120,8 @@ internal sealed class AgentStreams : IAsyncDisposable
     private void OnServerSettings(Uri server, AgentSettings settings)
     {
         if (settings.NodeGraceSeconds <= 0) return;
-        _gracePeriods[server] = Saturating.Seconds(settings.NodeGraceSeconds);
-        _onGracePeriod(_gracePeriods.Values.Min());
+        _announced[server] = settings;
+        _onGracePeriod(Saturating.Seconds(_announced.Values.Min(one => one.NodeGraceSeconds)));
     }
 
     /// <returns>Null if the API is unavailable.</returns>
@@ -111,11 +149,6 @@ internal sealed class AgentStreams : IAsyncDisposable
             return exception is ApiException { IsNotFound: true } ? [] : null;
         }
     }
-
-    private static Uri StreamAddress(Uri server) =>
-        new UriBuilder(
-            server)
-        { Scheme = server.Scheme == Uri.UriSchemeHttp ? "ws" : "wss", Path = AgentStream.Path }.Uri;
 
     /// <summary>Connects without credentials, for servers that do not require any.</summary>
     public static async Task<WebSocket> ConnectAnonymouslyAsync(Uri address, CancellationToken cancellationToken)

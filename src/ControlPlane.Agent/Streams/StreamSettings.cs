@@ -2,6 +2,7 @@ using System.Net.WebSockets;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
+using ControlPlane.Client.Http;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
@@ -11,6 +12,10 @@ internal sealed record StreamSettings
 {
     /// <summary>The client for reading Endpoints <c>default/kubernetes</c>.</summary>
     public required IResourceClient Client { get; init; }
+
+    /// <summary>The client's connection if a stream can share it, and otherwise null.</summary>
+    public ApiConnection? Connection =>
+        Client is HttpResourceClient { Connection: { Affinity: not null } connection } ? connection : null;
 
     /// <summary>The servers to connect to. Updated after each read of the Endpoints object.</summary>
     public required KnownServers Servers { get; init; }

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 namespace ControlPlane.Api.Wire;
 
 /// <summary>
-/// The WebSocket at <see cref="Path"/> that an agent keeps open to every server, so that servers can fetch logs and
+/// The WebSocket at <see cref="Path"/> that an agent keeps open to a server, so that servers can fetch logs and
 /// metrics without dialing the agent. Each text frame is one <see cref="AgentStreamMessage"/> in JSON. Binary frames go
 /// from agent to server and hold a little-endian 32-bit request ID followed by data.
 /// </summary>
@@ -21,7 +21,7 @@ public sealed record AgentStreamMessage
     /// </summary>
     public AgentHello? Hello { get; init; }
 
-    /// <summary>The server's first message, which configures the agent.</summary>
+    /// <summary>The server's first message, which configures the agent. Repeated as a keep-alive.</summary>
     public AgentSettings? Settings { get; init; }
 
     /// <summary>A heartbeat from the agent, sent four times per grace period.</summary>
@@ -35,6 +35,9 @@ public sealed record AgentStreamMessage
 
     /// <summary>A liveness check from the server, which the agent sends back (ADR 140).</summary>
     public bool? Ping { get; init; }
+
+    /// <summary>A request from the server to move the connection to the server at this URL.</summary>
+    public string? MoveTo { get; init; }
 
     /// <summary>A request from the server to start streaming a log.</summary>
     public LogRequest? OpenLog { get; init; }
@@ -58,13 +61,25 @@ public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false
 {
     /// <summary>Whether the agent responds to <see cref="AgentStreamMessage.Ping"/>.</summary>
     public bool HasPing { get; init; }
+
+    /// <summary>Whether the agent has no stream to the other servers, which reach it through this one.</summary>
+    public bool IsOnlyStream { get; init; }
 }
 
 /// <summary>The server's settings for agents.</summary>
 /// <param name="NodeGraceSeconds">
 /// The time without a heartbeat after which the server considers a node lost. Agents renew four times per period.
 /// </param>
-public sealed record AgentSettings(double NodeGraceSeconds);
+public sealed record AgentSettings(double NodeGraceSeconds)
+{
+    /// <summary>Whether the other servers can reach the agent through this one (ADR 4).</summary>
+    public bool Relays { get; init; }
+
+    /// <summary>
+    /// About how often the server sends a message on an agent's only stream, or 0 if it is the only server.
+    /// </summary>
+    public double KeepAliveSeconds { get; init; }
+}
 
 /// <summary>A node heartbeat that is not written to the store (ADR 10).</summary>
 /// <param name="SentAt">The send time on the agent's clock. The server only echoes it.</param>

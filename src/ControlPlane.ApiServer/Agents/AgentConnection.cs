@@ -2,8 +2,6 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Net.WebSockets;
 using System.Text.Json;
-using System.Threading.Channels;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Platform;
@@ -11,35 +9,76 @@ using ControlPlane.Platform;
 namespace ControlPlane.ApiServer.Agents;
 
 /// <summary>An agent's stream to this server. One task reads it, and any request can send on it.</summary>
-internal sealed class AgentConnection(WebSocket socket, AgentConnections connections, NodeScope? scope)
+internal sealed class AgentConnection(WebSocket socket, AgentConnections connections, NodeScope? scope) : IAgent
 {
-    // The chunks buffered for a slow log reader. Beyond that the whole stream blocks, and TCP applies backpressure to
-    // the agent.
-    private const int ChunksMax = 256;
     private const int MessageBytesMax = 1024 * 1024;
+
+    // Enough to acknowledge all heartbeats of the largest simulated agent at once.
+    private const int PostCountMax = 64;
 
     private readonly ConcurrentDictionary<int, AgentResponse> _responses = new();
     private readonly MessageSocket _socket = new(socket, MessageBytesMax);
-    private int _lastId;
+    private string[] _nodes = [];
+    private int _lastId, _postCount;
+    private long _sentAt;
+    private bool _isPingedByPeer;
+    private volatile AgentSettings? _settings;
     private volatile PingResult _pingResult;
     private volatile bool _isHandling;
-    private Task _ping = Task.CompletedTask;
 
-    /// <summary>The nodes that the agent has announced. Only the reading task uses this.</summary>
-    public HashSet<string> Nodes { get; } = [];
+    /// <summary>Identifies the stream in messages to other servers.</summary>
+    public long Id { get; } = connections.NextId();
+
+    public long ConnectedAt { get; } = connections.Time.GetTimestamp();
+
+    public bool HasPing { get; private set; }
+
+    /// <summary>See <see cref="AgentHello.IsOnlyStream"/>.</summary>
+    public bool IsOnlyStream { get; private set; }
+
+    public bool HasRequests => !_responses.IsEmpty;
 
     /// <summary>A slow log reader can block this side of the stream, which is not the agent's silence.</summary>
     public PingResult PingResult => _isHandling ? PingResult.Unknown : _pingResult;
 
-    /// <summary>Any message counts as the response. A full send buffer queues no more pings.</summary>
+    /// <summary>Any message counts as the response.</summary>
     public void Ping()
     {
         _pingResult = PingResult.Pending;
-        if (_ping.IsCompleted) _ping = SendPingAsync();
+        Post(new() { Ping = true });
+    }
 
-        // A broken socket also fails the reading task.
-        async Task SendPingAsync() => await SendAsync(new() { Ping = true }, CancellationToken.None)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    /// <summary>Pings the agent, and publishes the result now and when it responds.</summary>
+    public void PingForPeer()
+    {
+        _pingResult = PingResult.Pending;
+        Volatile.Write(ref _isPingedByPeer, true);
+        Post(new() { Ping = true });
+        connections.PublishResult(this);
+    }
+
+    /// <summary>Sends the settings if they have changed, or if a keep-alive is due.</summary>
+    public void KeepAlive()
+    {
+        // The margin lets the leader's pings take the place of keep-alives.
+        var settings = connections.Settings;
+        var isDue = IsOnlyStream && settings.KeepAliveSeconds > 0
+            && connections.Time.GetElapsedTime(_sentAt).TotalSeconds > 1.2 * settings.KeepAliveSeconds;
+        if (isDue || settings != _settings) Post(new() { Settings = _settings = settings });
+    }
+
+    /// <summary>Sends a message without waiting. It is dropped if the agent has stopped reading.</summary>
+    public void Post(AgentStreamMessage message)
+    {
+        if (Volatile.Read(ref _postCount) < PostCountMax) _ = PostAsync();
+
+        async Task PostAsync()
+        {
+            Interlocked.Increment(ref _postCount);
+            // A broken socket also fails the reading task.
+            await SendAsync(message, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Interlocked.Decrement(ref _postCount);
+        }
     }
 
     /// <summary>Reads messages until the agent disconnects or the server stops.</summary>
@@ -47,7 +86,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     {
         try
         {
-            await SendAsync(new AgentStreamMessage { Settings = connections.Settings }, cancellationToken);
+            await SendAsync(new() { Settings = _settings = connections.Settings }, cancellationToken);
             while (await _socket.ReceiveAsync(cancellationToken) is var (type, bytes))
             {
                 (_isHandling, _pingResult) = (type != WebSocketMessageType.Text, PingResult.Responded);
@@ -59,47 +98,35 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
                 }
                 else await HandleBytesAsync(bytes, cancellationToken);
                 _isHandling = false;
+                if (Interlocked.Exchange(ref _isPingedByPeer, false)) connections.PublishResult(this);
             }
         }
         finally
         {
-            connections.Remove(this);
-            foreach (var log in _responses.Values)
-            {
-                log.Chunks.Writer.TryComplete(new IOException("the agent's stream has ended"));
-            }
+            connections.Remove(this, isDisconnected: true);
+            foreach (var response in _responses.Values) response.Abort();
         }
     }
-
-    /// <summary>Requests a log from the agent.</summary>
-    /// <param name="request">Its ID is assigned here.</param>
-    public Task<AgentResponse> OpenAsync(LogRequest request, CancellationToken cancellationToken) =>
-        SendRequestAsync(id => new() { OpenLog = request with { Id = id } }, cancellationToken);
-
-    /// <summary>Requests a <see cref="UsageReport"/> from the agent.</summary>
-    /// <param name="request">Its ID is replaced.</param>
-    public Task<AgentResponse> RequestUsageAsync(UsageRequest request, CancellationToken cancellationToken) =>
-        SendRequestAsync(id => new() { ReadUsage = request with { Id = id } }, cancellationToken);
 
     /// <summary>Asks the agent to open a <see cref="PodSession"/> with this server.</summary>
     public Task DialSessionAsync(string key, CancellationToken cancellationToken) =>
         SendAsync(new AgentStreamMessage { DialSession = key }, cancellationToken);
 
-    private async Task<AgentResponse> SendRequestAsync(
-        Func<int, AgentStreamMessage> createRequest, CancellationToken cancellationToken)
+    public async Task<AgentResponse> RequestAsync(AgentStreamMessage request, CancellationToken cancellationToken)
     {
-        var response = new AgentResponse(this, Interlocked.Increment(ref _lastId));
-        _responses[response.Id] = response;
-        await SendAsync(createRequest(response.Id), cancellationToken);
+        var id = Interlocked.Increment(ref _lastId);
+        var response = _responses[id] = new(() => CloseAsync(id));
+        await SendAsync(request.OpenLog is { } log ? new() { OpenLog = log with { Id = id } }
+            : new() { ReadUsage = request.ReadUsage! with { Id = id } }, cancellationToken);
         return response;
     }
 
-    private async Task CloseAsync(AgentResponse log)
+    private async Task CloseAsync(int id)
     {
-        if (!_responses.TryRemove(log.Id, out _)) return;
+        if (!_responses.TryRemove(id, out _)) return;
         try
         {
-            await SendAsync(new AgentStreamMessage { Close = new StreamReference(log.Id) }, CancellationToken.None);
+            await SendAsync(new AgentStreamMessage { Close = new StreamReference(id) }, CancellationToken.None);
         }
         catch (Exception exception) when (
             exception is WebSocketException or InvalidOperationException or OperationCanceledException)
@@ -109,9 +136,13 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         }
     }
 
-    private Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken) => _socket.SendAsync(
-        JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage),
-        WebSocketMessageType.Text, cancellationToken, cancellationToken);
+    private Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken)
+    {
+        _sentAt = connections.Time.GetTimestamp();
+        return _socket.SendAsync(
+            JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage),
+            WebSocketMessageType.Text, cancellationToken, CancellationToken.None).WaitAsync(cancellationToken);
+    }
 
     // Otherwise an agent could serve logs for another agent's pods, or send heartbeats for a dead node.
     private void RequireOwn(IReadOnlyList<string>? nodes)
@@ -131,23 +162,17 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             RequireOwn(heartbeat.Nodes);
             var response = connections.OnHeartbeat?.Invoke(heartbeat);
             if (response is not null) await SendAsync(new() { Heard = response }, cancellationToken);
+            else if (IsOnlyStream) connections.Publish(new(Id) { Beat = heartbeat });
         }
 
         if (message?.Hello is { } hello)
         {
             RequireOwn(hello.Nodes);
-            connections.Register(this, hello.Nodes, hello.IsMore);
-            if (hello.HasPing) connections.Pings.Register(this);
-            else connections.Pings.Forget(hello.Nodes);
+            (HasPing, IsOnlyStream) = (hello.HasPing, hello.IsOnlyStream);
+            connections.Register(this, _nodes = [.. (hello.IsMore ? _nodes : []).Union(hello.Nodes)]);
         }
 
-        if (message?.End is { } end && _responses.TryRemove(end.Id, out var log))
-        {
-            var rejection = end.Status is { } status
-                ? new ApiException(new ApiStatus(status.Code, status.Reason, status.Message))
-                : null;
-            log.Chunks.Writer.TryComplete(rejection);
-        }
+        if (message?.End is { } end && _responses.TryRemove(end.Id, out var ended)) ended.Complete(end);
     }
 
     private async ValueTask HandleBytesAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
@@ -156,38 +181,5 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         var id = BinaryPrimitives.ReadInt32LittleEndian(message.Span);
         // An unknown ID means that the reader has closed and the agent has not processed that yet.
         if (_responses.TryGetValue(id, out var log)) await log.AddAsync(message[4..].ToArray(), cancellationToken);
-    }
-
-    /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>
-    public sealed class AgentResponse(AgentConnection connection, int id) : IAsyncDisposable
-    {
-        private readonly CancellationTokenSource _closed = new();
-
-        public int Id => id;
-
-        public Channel<byte[]> Chunks { get; } = Channel.CreateBounded<byte[]>(
-            new BoundedChannelOptions(ChunksMax) { SingleReader = true, SingleWriter = true });
-
-        public async ValueTask AddAsync(byte[] chunk, CancellationToken cancellationToken)
-        {
-            if (Chunks.Writer.TryWrite(chunk)) return;
-            try
-            {
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closed.Token);
-                await Chunks.Writer.WriteAsync(chunk, either.Token);
-            }
-            catch (Exception exception) when (exception is ChannelClosedException
-                || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
-            {
-                // The reader has closed, so drop the rest of the log.
-                return;
-            }
-        }
-
-        public async ValueTask DisposeAsync()
-        {
-            await _closed.CancelAsync();
-            await connection.CloseAsync(this);
-        }
     }
 }

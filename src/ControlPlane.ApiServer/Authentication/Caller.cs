@@ -42,6 +42,9 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
 
     public bool IsAnonymous => ReferenceEquals(this, Anonymous);
 
+    /// <summary>Whether the request was authenticated by the certificate of one of the cluster's servers.</summary>
+    internal bool IsPeer { get; init; }
+
     /// <summary>Whether someone outside <see cref="Masters"/> is impersonating this user.</summary>
     internal bool IsImpersonatedByUser { get; init; }
 

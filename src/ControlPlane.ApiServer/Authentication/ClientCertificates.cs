@@ -13,6 +13,8 @@ namespace ControlPlane.ApiServer.Authentication;
 /// </summary>
 internal sealed class ClientCertificates(CertificateTrust trust)
 {
+    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+
     private static readonly object IdentityItem = new();
     private static readonly Identity None = new(Caller.Anonymous, null, () => false);
 
@@ -74,10 +76,13 @@ internal sealed class ClientCertificates(CertificateTrust trust)
             Extra = Caller.Anonymous.Extra.Add("authentication.kubernetes.io/credential-id", [id]),
             Expires = certificate.NotAfter,
             Credential = Revocations.CertificatePrefix + CertificateTrust.IdOf(certificate),
+            // As on the Raft port: the CA issues this key usage only to servers.
+            IsPeer = certificate.Extensions.OfType<X509EnhancedKeyUsageExtension>()
+                .Any(usage => usage.EnhancedKeyUsages[ServerAuthentication] is not null),
         };
 
-        // Agents and plug-ins renew their certificates without reconnecting, so their connections outlive them.
-        var isRenewed = caller.IsIn(Caller.Nodes) || caller.IsIn(Caller.Masters);
+        // Agents, plug-ins and servers renew their certificates without reconnecting.
+        var isRenewed = caller.IsIn(Caller.Nodes) || caller.IsIn(Caller.Masters) || caller.IsPeer;
         return new(caller, isRenewed ? null : certificate.NotAfter, trust.RejectionOf(certificate));
     }
 

@@ -10,6 +10,7 @@ namespace ControlPlane.ApiServer.Authorization;
 internal static class ServerRoutes
 {
     public const string Root = "/controlplane/v1/";
+    public const string AgentRelay = Root + "agent-relay";
     public const string DashboardLinks = Root + "dashboard-links";
     public const string PluginReviews = Root + "plugin-reviews";
 
@@ -18,6 +19,8 @@ internal static class ServerRoutes
     // These routes issue node certificates and carry other users' sessions, so the right to impersonate is not enough.
     private static readonly Policy Agents =
         new("agents", caller => caller.IsIn(Caller.Nodes) && !caller.IsImpersonatedByUser);
+
+    private static readonly Policy Servers = new("the cluster's servers", caller => caller.IsPeer);
 
     private static readonly Policy Joining = new("agents and holders of a join token",
         caller => (caller.IsIn(Caller.Joining) || caller.IsIn(Caller.Nodes)) && !caller.IsImpersonatedByUser);
@@ -49,6 +52,7 @@ internal static class ServerRoutes
             INodeAuthority.JoinPath => Joining,
             AgentStream.Path or PodSession.Path => Agents,
             IKeyAdministration.Root + IKeyAdministration.AgentAction => Agents,
+            AgentRelay => Servers,
             DashboardLinks => Users,
             PluginReviews => Plugins,
             // Only names and addresses, which monitoring needs.

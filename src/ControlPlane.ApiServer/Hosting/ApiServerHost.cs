@@ -167,7 +167,8 @@ public sealed class ApiServerHost : IAsyncDisposable
                 pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>());
             var connections =
                 new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { OnHeartbeat = options.OnHeartbeat };
-            metrics.Add("controlplane_connected_nodes", "Nodes with an agent stream.", () => connections.NodeCount);
+            metrics.Add("controlplane_connected_nodes", "Nodes with a reachable agent.", () => connections.NodeCount);
+            metrics.Add("controlplane_agent_streams", "Agent streams to this server.", () => connections.Local.Count);
             var agents = new AgentStreamEndpoint(connections, tasks.Stopping);
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, tasks.Stopping);
@@ -195,6 +196,9 @@ public sealed class ApiServerHost : IAsyncDisposable
             app.Use(
                 (http, next) => AgentStreamEndpoint.Serves(http.Request.Path) ? agents.ServeAsync(http)
                     : AgentSessions.Serves(http.Request.Path) ? sessions.ServeAsync(http) : next(http));
+            var relay = new RelayEndpoint(connections, sessions, store, tasks.Stopping);
+            app.Use((http, next) =>
+                RelayEndpoint.Serves(http.Request.Path.Value) ? relay.ServeAsync(http) : next(http));
             var live = app.Services.GetRequiredService<LiveContext>();
             live.Logs = logs;
             var events = new EventStreamEndpoint(live);
@@ -209,11 +213,14 @@ public sealed class ApiServerHost : IAsyncDisposable
             var bound = app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses;
             var addresses = bound.Select(address => new Uri(address)).ToList();
             if (advertised.Length == 0) advertised = addresses[0].Authority;
+            var coordinator = new RelayCoordinator(
+                connections, pipeline.Context, options.PeerTls, logging.CreateLogger<RelayCoordinator>());
+            tasks.Run("relay-coordinator", stopping => coordinator.RunAsync(() => bootstrap.IsDone, stopping));
             return new ApiServerHost(
                 app, pipeline, tasks, bootstrap, logs, sessions, identities, aggregator, addresses, images)
             {
                 Metrics = metrics,
-                Pings = connections.Pings,
+                Pings = connections,
                 UsageHistory = new UsageHistoryReader(pipeline, connections),
             };
         }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Security;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
@@ -105,6 +106,9 @@ public sealed record ApiServerOptions
     /// Handles agent heartbeats; called on any thread. If it returns null, the agent renews its Lease instead.
     /// </summary>
     public Func<NodeBeat, BeatAnswer?>? OnHeartbeat { get; init; }
+
+    /// <summary>Returns the current TLS settings for other servers. If null, agents connect to every server.</summary>
+    public Func<SslClientAuthenticationOptions>? PeerTls { get; init; }
 
     /// <summary>Null disables the image registry.</summary>
     public ImageRegistryOptions? Images { get; init; }

@@ -65,6 +65,9 @@ internal static class KestrelSetup
         // A watch client can be suspended for minutes and then resume. Its cost to the server is bounded.
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
+        // Kestrel reopens a window once half of it is consumed. An agent's stream that waits for a slow log reader must
+        // therefore fill less than half, or it would block the agent's requests.
+        kestrel.Limits.Http2.InitialConnectionWindowSize = 3 * kestrel.Limits.Http2.InitialStreamWindowSize;
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
         var handshakes = new HandshakeQueue(Math.Max(1, Environment.ProcessorCount / 4), TimeProvider.System);
         foreach (var endpoint in options.Listen)

@@ -65,7 +65,7 @@ internal sealed class RequestRouter(
 
         origins.Require(http, info.Path);
         return info.Path.StartsWith("/hubs/", StringComparison.Ordinal) || AgentStreamEndpoint.Serves(info.Path)
-            || AgentSessions.Serves(info.Path)
+            || AgentSessions.Serves(info.Path) || RelayEndpoint.Serves(info.Path)
             ? next(http)
             : ServePathAsync(http, info.Path);
     }

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
@@ -14,8 +13,6 @@ internal sealed class BlobEndpoint(
     BlobStore blobs, BlobReplicator replicator, TagStore tags, BlobSync sync, IReplicatedStore store)
 {
     public const string DigestHeader = "Docker-Content-Digest";
-
-    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
     public async Task GetAsync(HttpContext http, StoreView view, ImageRepository repository, string digest)
     {
@@ -40,12 +37,8 @@ internal sealed class BlobEndpoint(
     /// <param name="parts">The rest of the path.</param>
     public async Task ServePeerAsync(HttpContext http, string[] parts)
     {
-        // As on the Raft port: the CA issues this key usage only to servers. The certificate must also be what
-        // authenticated the request, because next to a token it is not checked for revocation.
-        var usages = http.Connection.ClientCertificate?.Extensions.OfType<X509EnhancedKeyUsageExtension>() ?? [];
         var record = http.Features.Get<AuditRecord>()?.SetDecision(false);
-        if (!http.Caller().Credential.StartsWith(Revocations.CertificatePrefix, StringComparison.Ordinal)
-            || !usages.Any(usage => usage.EnhancedKeyUsages[ServerAuthentication] is not null))
+        if (!http.Caller().IsPeer)
         {
             throw new DistributionException(403, "DENIED", "this path is only for the cluster's servers");
         }

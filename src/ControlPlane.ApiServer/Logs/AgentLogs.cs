@@ -21,7 +21,7 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
     /// <param name="createRequest">
     /// Builds the request from the pod and the chosen container. The node name is set afterward.
     /// </param>
-    public async Task<AgentConnection.AgentResponse> OpenAsync(ResourceKey key, string container,
+    public async Task<AgentResponse> OpenAsync(ResourceKey key, string container,
         Func<JsonObject, string, LogRequest> createRequest, CancellationToken cancellationToken)
     {
         var pod = (await pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument();
@@ -32,11 +32,11 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
         LogContainer.RequireLog(pod, key.Name, chosen, request.Previous);
         if (await agents.FindAsync(node, AgentTimeout, cancellationToken) is not { } agent)
         {
-            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected to this"
-                + " server; the log can be read when it reconnects");
+            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected;"
+                + " the log can be read when it reconnects");
         }
 
-        return await agent.OpenAsync(request with { NodeName = node }, cancellationToken);
+        return await agent.RequestAsync(new() { OpenLog = request with { NodeName = node } }, cancellationToken);
     }
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(

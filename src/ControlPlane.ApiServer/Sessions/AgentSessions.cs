@@ -47,11 +47,12 @@ internal sealed class AgentSessions(
     {
         if (await agents.FindAsync(node, AgentTimeout, cancellationToken) is not { } agent)
         {
-            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected to this server;"
+            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected;"
                 + " try again when it reconnects");
         }
 
-        var session = await DialAsync(agent, node, cancellationToken);
+        var session = agent is RelayedAgent relayed ? new(await relayed.DialSessionAsync(node, cancellationToken))
+            : await DialAsync((AgentConnection)agent, node, cancellationToken);
         try
         {
             if (await session.BeginAsync(request, cancellationToken) is not { } rejection) return session;
@@ -93,7 +94,8 @@ internal sealed class AgentSessions(
         pod.Object("spec").Text("nodeName") is { Length: > 0 } node ? node
             : throw ApiErrors.BadRequest($"pod {key.Name} does not have a host assigned");
 
-    private async Task<AgentSession> DialAsync(AgentConnection agent, string node, CancellationToken cancellationToken)
+    /// <summary>Returns a session that has not begun.</summary>
+    public async Task<AgentSession> DialAsync(AgentConnection agent, string node, CancellationToken cancellationToken)
     {
         var key = Convert.ToHexString(RandomNumberGenerator.GetBytes(16));
         var expected = new Expected(node, new(TaskCreationOptions.RunContinuationsAsynchronously));

@@ -76,11 +76,11 @@ internal sealed class UsageMetrics
 
     /// <summary>Returns null if the agent does not respond before the cancellation.</summary>
     public static async Task<UsageReport?> ReadAsync(
-        AgentConnection agent, UsageRequest request, CancellationToken cancellationToken)
+        IAgent agent, UsageRequest request, CancellationToken cancellationToken)
     {
         try
         {
-            await using var response = await agent.RequestUsageAsync(request, cancellationToken);
+            await using var response = await agent.RequestAsync(new() { ReadUsage = request }, cancellationToken);
             using var bytes = new MemoryStream();
             await foreach (var chunk in response.Chunks.Reader.ReadAllAsync(cancellationToken)) bytes.Write(chunk);
             return JsonSerializer.Deserialize(bytes.ToArray(), UsageReportJson.Default.UsageReport);

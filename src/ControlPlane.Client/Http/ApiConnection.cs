@@ -33,11 +33,12 @@ public sealed class ApiConnection : IDisposable
     private readonly bool _hasOwnHandlers;
     private readonly TimeProvider _time;
     private readonly FailoverGate _failover = new();
+    private readonly Lock _switching = new();
     private volatile HttpMessageInvoker _http;
     private volatile HttpMessageInvoker _slowHttp;
     private HttpMessageInvoker[] _replaced = [];
     private volatile Uri[] _servers;
-    private int _current;
+    private volatile Uri _current;
 
     // Set while the open connection belongs to _slowHttp, so that the next request does not dial again.
     private volatile bool _usesSlowHttp;
@@ -47,9 +48,16 @@ public sealed class ApiConnection : IDisposable
     /// <param name="handler">A handler for tests, or null to use the network.</param>
     /// <param name="time">Defaults to the system clock.</param>
     public ApiConnection(ClientConfig config, HttpMessageHandler? handler = null, TimeProvider? time = null)
+        : this(config, handler, time, hasAffinity: false)
+    {
+    }
+
+    private ApiConnection(ClientConfig config, HttpMessageHandler? handler, TimeProvider? time, bool hasAffinity)
     {
         _config = config;
         _servers = [.. config.Servers];
+        _current = _servers[0];
+        Affinity = hasAffinity ? new(this) : null;
         _time = time ?? TimeProvider.System;
         _hasOwnHandlers = handler is null;
         _http = new(handler ?? NewHandler(config, ConnectTimeout));
@@ -73,22 +81,25 @@ public sealed class ApiConnection : IDisposable
     /// <summary>The clock for all delays and timeouts.</summary>
     internal TimeProvider Time => _time;
 
+    /// <summary>Null unless this is an agent's connection.</summary>
+    internal ServerAffinity? Affinity { get; }
+
+    /// <summary>The configured and the discovered servers.</summary>
+    internal IReadOnlyList<Uri> Servers => _servers;
+
     /// <summary>The server in use.</summary>
-    public Uri CurrentServer
-    {
-        get
-        {
-            var servers = _servers;
-            return servers[Volatile.Read(ref _current) % servers.Length];
-        }
-    }
+    public Uri CurrentServer => _current;
 
     /// <summary>
     /// Sets the servers to use in addition to the configured ones, such as those in the <c>default/kubernetes</c>
     /// Endpoints. Replaces any previously discovered servers.
     /// </summary>
-    public void LearnServers(IEnumerable<Uri> servers) =>
-        _servers = [.. _config.Servers.Concat(servers).DistinctBy(server => server.Authority)];
+    public void LearnServers(IEnumerable<Uri> servers)
+    {
+        var all = _config.Servers.Concat(servers).DistinctBy(server => server.Authority);
+        var known = _servers = [.. Affinity?.Shuffle(all) ?? all];
+        if (_current is var current && !known.Contains(current)) Switch(current, known[0]);
+    }
 
     /// <summary>
     /// Sends later requests over new connections, with the current client certificate and CAs. Open requests continue.
@@ -121,11 +132,12 @@ public sealed class ApiConnection : IDisposable
         var isRead = method == HttpMethod.Get;
         for (var attempt = 1; ; attempt++)
         {
-            var (response, server, at, failures) = await SendToAnyServerAsync(
+            var (response, server, failures) = await SendToAnyServerAsync(
                 method, to => NewRequest(method, to, pathAndQuery, body, contentType, accept), cancellationToken);
             attempt += failures;
             var servers = _servers;
             foreach (var warning in response.Headers.Warning) OnWarning?.Invoke(Unquote(warning.Text));
+            if (response.StatusCode != HttpStatusCode.ServiceUnavailable) Affinity?.OnAvailable();
             if (response.IsSuccessStatusCode) return response;
             using (response)
             {
@@ -140,7 +152,8 @@ public sealed class ApiConnection : IDisposable
                     throw new ApiException(rejection);
                 }
 
-                var hasFailedOver = response.StatusCode == HttpStatusCode.ServiceUnavailable && FailOver(at);
+                var hasFailedOver = response.StatusCode == HttpStatusCode.ServiceUnavailable
+                    && Affinity?.OnUnavailable() != false && FailOver(server);
                 var isRoundOver = !hasFailedOver || attempt % servers.Length == 0;
                 if (!isRoundOver) continue;
                 var pause = retryAfter ?? TimeSpan.FromSeconds(1);
@@ -202,6 +215,30 @@ public sealed class ApiConnection : IDisposable
         _http.Dispose();
     }
 
+    /// <summary>Creates a connection that has an <see cref="Affinity"/>.</summary>
+    internal static ApiConnection ForAgent(ClientConfig config) => new(config, null, null, hasAffinity: true);
+
+    /// <summary>Switches to a server if it is ready. The check opens the connection that is used afterward.</summary>
+    /// <param name="isWanted">Asked after the check.</param>
+    internal async Task<bool> TryMoveAsync(Uri server, Func<bool> isWanted, CancellationToken cancellationToken)
+    {
+        var (from, isSlow) = (_current, Affinity is { ExpectsQueue: true });
+        using var request = NewRequest(HttpMethod.Get, server, "/readyz", null, "", "*/*");
+        try
+        {
+            using var response = await SendOnceAsync(isSlow ? _slowHttp : _http, request, cancellationToken);
+            if (!response.IsSuccessStatusCode || !isWanted()) return false;
+        }
+        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException)
+        {
+            return false;
+        }
+
+        _usesSlowHttp = isSlow;
+        Switch(from, server);
+        return true;
+    }
+
     /// <summary>Opens a response's body, and decompresses it if necessary.</summary>
     internal static async Task<Stream> OpenBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
@@ -216,7 +253,7 @@ public sealed class ApiConnection : IDisposable
     /// Tries each server once, and once more with the longer timeout if any timed out. If that fails too, later
     /// requests skip the short timeout until a server responds. Callers handle further retries.
     /// </summary>
-    private async Task<(HttpResponseMessage Response, Uri Server, int Index, int Failures)> SendToAnyServerAsync(
+    private async Task<(HttpResponseMessage Response, Uri Server, int Failures)> SendToAnyServerAsync(
         HttpMethod method, Func<Uri, HttpRequestMessage> newRequest, CancellationToken cancellationToken)
     {
         var (isSearching, hasTimedOut) = (false, false);
@@ -233,8 +270,7 @@ public sealed class ApiConnection : IDisposable
 
                 var isTimingOut = _failover.IsTimingOut;
                 if (isTimingOut && !isSearching && !(isSearching = _failover.TryBegin())) continue;
-                var (at, servers) = (Volatile.Read(ref _current), _servers);
-                var server = servers[at % servers.Length];
+                var (server, servers) = (_current, _servers);
                 var isSlow = _usesSlowHttp || isTimingOut || failures >= servers.Length;
                 using var request = newRequest(server);
                 try
@@ -250,17 +286,17 @@ public sealed class ApiConnection : IDisposable
                     var response = await sending;
                     if (isSearching) _usesSlowHttp = isSlow;
                     _failover.OnReached();
-                    return (response, server, at, failures);
+                    return (response, server, failures);
                 }
                 catch (OperationCanceledException) when (_failover.IsTimingOut)
                 {
                     // Otherwise callers whose deadlines are shorter than a dial would never leave a dead server.
-                    FailOver(at);
+                    FailOver(server);
                     throw;
                 }
                 catch (HttpRequestException error)
                 {
-                    _usesSlowHttp = false;
+                    _usesSlowHttp = Affinity is { ExpectsQueue: true };
                     var wasSent = !IsConnectionFailure(error);
                     if (wasSent && method != HttpMethod.Get) throw Unreachable(server, method, wasSent, error);
                     hasTimedOut |= error.InnerException is OperationCanceledException;
@@ -272,7 +308,7 @@ public sealed class ApiConnection : IDisposable
 
                     isSearching = isSearching || _failover.TryBegin();
                     if (!isSearching) continue;
-                    FailOver(at);
+                    FailOver(server);
                     OnWaiting?.Invoke($"{server.Authority} is not responding, trying {CurrentServer.Authority}");
                 }
             }
@@ -309,6 +345,13 @@ public sealed class ApiConnection : IDisposable
         };
         request.Headers.TryAddWithoutValidation("Accept", accept);
         request.Headers.TryAddWithoutValidation("User-Agent", _config.UserAgent);
+        if (Affinity is not null) request.Headers.Host = HttpHandlers.ResumableHostOf(server);
+        if (method == HttpMethod.Connect)
+        {
+            (request.Headers.Protocol, request.VersionPolicy) = ("websocket", HttpVersionPolicy.RequestVersionExact);
+            request.Headers.TryAddWithoutValidation("Sec-WebSocket-Version", "13");
+        }
+
         if (_config.BearerToken?.Invoke() is { Length: > 0 } token)
         {
             request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
@@ -325,11 +368,22 @@ public sealed class ApiConnection : IDisposable
 
     /// <summary>Switches to the next server, unless another request already has.</summary>
     /// <returns>False if there is only one server.</returns>
-    private bool FailOver(int from)
+    private bool FailOver(Uri from)
     {
-        if (_servers.Length == 1) return false;
-        Interlocked.CompareExchange(ref _current, (from + 1) % _servers.Length, from);
-        return true;
+        var servers = _servers;
+        Switch(from, servers[(Array.IndexOf(servers, from) + 1) % servers.Length]);
+        return servers.Length > 1;
+    }
+
+    private void Switch(Uri from, Uri to)
+    {
+        lock (_switching)
+        {
+            if (_current != from || from == to) return;
+            _current = to;
+        }
+
+        Affinity?.OnMoved(to);
     }
 
     private ServerUnreachableException Unreachable(Uri server, HttpMethod method, bool wasSent, Exception error)
@@ -403,7 +457,7 @@ public sealed class ApiConnection : IDisposable
         (text is ['"', .., '"'] ? text[1..^1] : text).Replace("\\\"", "\"", StringComparison.Ordinal)
             .Replace(@"\\", @"\", StringComparison.Ordinal);
 
-    private static SocketsHttpHandler NewHandler(ClientConfig config, TimeSpan connectTimeout)
+    private SocketsHttpHandler NewHandler(ClientConfig config, TimeSpan connectTimeout)
     {
         var handler = HttpHandlers.Create(ClientTls.Of(config), HttpHandlers.ProxyFor(config.Servers));
         // Long-lived watches can exhaust the stream limit of one HTTP/2 connection.
@@ -415,6 +469,9 @@ public sealed class ApiConnection : IDisposable
         handler.KeepAlivePingDelay = TimeSpan.FromSeconds(15);
         handler.KeepAlivePingTimeout = TimeSpan.FromSeconds(10);
         handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
+        if (Affinity is null) return handler;
+        handler.PlaintextStreamFilter = Affinity.TrackAsync;
+        handler.PooledConnectionIdleTimeout = ServerAffinity.IdleTimeout;
         return handler;
     }
 }

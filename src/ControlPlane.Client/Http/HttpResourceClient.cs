@@ -65,12 +65,29 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
                 ("watch", "1"), ("allowWatchBookmarks", "true"), ("resourceVersion", afterRevision.ToString()),
                 ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector),
                 (CompactQuery.Parameter, query.IsCompact ? "1" : null));
-        using var response = await connection.SendAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);
+        var epoch = connection.Affinity is { } affinity ? await affinity.WhenConnectedAsync(cancellationToken) : 0;
+        using var response = await OpenAsync();
         await using var body = await ApiConnection.OpenBodyAsync(response, cancellationToken);
-        using var watched = new IdleTimeoutReader(body, connection.Time, cancellationToken);
+        using var watched = new IdleTimeoutReader(body, connection.Time, cancellationToken)
+        {
+            OnLost = () => connection.Affinity?.OnInterrupted(epoch),
+        };
         await foreach (var line in WatchReader.LinesAsync(watched.ReadAsync))
         {
             yield return WatchReader.Parse(resource, line.Span);
+        }
+
+        async Task<HttpResponseMessage> OpenAsync()
+        {
+            try
+            {
+                return await connection.SendAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);
+            }
+            catch (ServerUnreachableException)
+            {
+                connection.Affinity?.OnInterrupted(epoch);
+                throw;
+            }
         }
     }
 

@@ -22,6 +22,9 @@ internal sealed class IdleTimeoutReader : IDisposable
             static state => ((CancellationTokenSource)state!).Cancel(), _timeoutSource);
     }
 
+    /// <summary>Called when the connection breaks.</summary>
+    public Action? OnLost { get; init; }
+
     public void Dispose()
     {
         _registration.Dispose();
@@ -44,6 +47,11 @@ internal sealed class IdleTimeoutReader : IDisposable
             // The time that the consumer spends on the event does not count as idle.
             _timeoutSource.CancelAfter(Timeout.InfiniteTimeSpan);
             return count;
+        }
+        catch (IOException)
+        {
+            OnLost?.Invoke();
+            throw;
         }
         catch (OperationCanceledException) when (!_cancellationToken.IsCancellationRequested)
         {

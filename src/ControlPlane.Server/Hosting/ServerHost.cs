@@ -272,12 +272,9 @@ internal sealed class ServerHost : IAsyncDisposable
                 {
                     QuotaBytes = settings.Get(ServerFlags.RegistryQuota),
                     NamespaceQuotaBytes = settings.FindValue(ServerFlags.RegistryNamespaceQuota),
-                    PeerTls = () => new()
-                    {
-                        ClientCertificateContext = identity.Certificate.Context,
-                        CertificateChainPolicy = identity.Trust.NewPolicy(),
-                    },
+                    PeerTls = identity.NewPeerTls,
                 },
+                PeerTls = identity.NewPeerTls,
                 AdvertisedAddress = settings.Advertise,
                 Logging = log.For("apiserver"),
                 Audit = settings.Audit,

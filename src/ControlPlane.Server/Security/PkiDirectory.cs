@@ -1,3 +1,4 @@
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.ApiServer.Authentication;
@@ -59,6 +60,10 @@ internal sealed class PkiDirectory
 
     /// <summary>The certificate that serves HTTPS.</summary>
     public IssuedCertificate Server { get; private set; }
+
+    /// <summary>Returns the TLS settings for a connection to another server's API.</summary>
+    public SslClientAuthenticationOptions NewPeerTls() =>
+        new() { ClientCertificateContext = Certificate.Context, CertificateChainPolicy = Trust.NewPolicy() };
 
     /// <summary><see cref="Server"/> as the listeners present it. They pick up renewals automatically.</summary>
     public RenewableCertificate Certificate { get; }

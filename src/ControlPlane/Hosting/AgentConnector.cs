@@ -27,7 +27,7 @@ internal sealed class AgentConnector : IAsyncDisposable
     public AgentConnector(NodeCredentials credentials, ILogger logger)
     {
         (_config, _pollInterval) = (credentials.Config, credentials.PollInterval);
-        _connection = new ApiConnection(_config);
+        _connection = ApiConnection.ForAgent(_config);
         Client = new HttpResourceClient(_connection);
         _tasks = new(logger, TimeProvider.System);
         _tasks.Run("node-certificate-renewal", stopping => credentials.RenewAsync(_connection, logger, stopping));
@@ -54,10 +54,11 @@ internal sealed class AgentConnector : IAsyncDisposable
 
     private async Task<WebSocket> ConnectAsync(Uri address, CancellationToken cancellationToken)
     {
-        // During an outage only the API connection dials, which Lease renewals keep retrying (ADR 60).
+        // During an outage only the API connection dials, which the watches keep retrying (ADR 60).
         if (address.AbsolutePath != PodSession.Path) await _connection.WhenReachable.WaitAsync(cancellationToken);
         return await ApiSockets.ConnectAsync(_config, address, ConnectTimeout, options =>
         {
+            options.SetRequestHeader("Host", HttpHandlers.ResumableHostOf(address));
             // No keep-alive timeout for sessions: the server sends nothing while a user is reading a page of output.
             if (address.AbsolutePath != PodSession.Path) options.KeepAliveTimeout = TimeSpan.FromSeconds(15);
         }, cancellationToken);

@@ -7,8 +7,6 @@ namespace ControlPlane.Conformance.Machines;
 public sealed class EarlyReplacementTests(ITestOutputHelper output)
 {
     private const string Pods = "/api/v1/namespaces/default/pods";
-    private const string Suspects =
-        "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/controlplane-silent-nodes";
 
     [SlowFact(budgetSeconds: 400)]
     public async Task Pods_are_replaced_within_15_seconds_of_each_cut_link_unless_a_server_reaches_their_node()
@@ -43,16 +41,10 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
         }
 
         var settled = await UntilAsync("web", AreTwoReady);
-        var port = pool.ApiPorts[await pool.LeaderAsync()];
-
-        // A renewal through another server would clear the node before it is listed. The next one is 10 s away.
-        var lease = $"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{NodeOf(settled[0])}";
-        var renewed = (await cluster.FindAsync(lease)).Text("spec", "renewTime");
-        await cluster.UntilAsync(lease, now => now.Text("spec", "renewTime") != renewed);
-        var before = Annotation(await cluster.FindAsync(Suspects), "reachable");
+        var port = await ServerPortAsync(pool, NodeOf(settled[0]));
         await pool.OnAsync(NodeOf(settled[0]), $"iptables -I INPUT -p tcp --sport {port} -j DROP");
-        await cluster.UntilAsync(Suspects, list => Annotation(list, "reachable") != before);
-        await cluster.UntilAsync(Suspects, list => !Annotation(list, "suspects").Contains("machine"));
+        await ServerPortAsync(pool, NodeOf(settled[0]), except: port);
+        await UntilRenewedTwiceAsync(cluster, NodeOf(settled[0]));
         Assert.Equal(0, (await cluster.FindAsync($"/api/v1/nodes/{NodeOf(settled[0])}")).Count("spec", "taints"));
         Assert.Equal(NamesOf(settled), NamesOf(await UntilAsync("web", _ => true)));
         Assert.Equal(singles, NamesOf(await UntilAsync("single", _ => true)));
@@ -102,6 +94,67 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
                 .Select(pod => pod.Text("metadata", "uid"))];
     }
 
+    [SlowFact(budgetSeconds: 400)]
+    public async Task An_agent_has_one_connection_and_does_not_look_lost_when_its_server_is_paused_or_killed()
+    {
+        await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "16s" };
+        await pool.StartAsync("usual", "usual");
+        using var cluster = new JsonCluster(pool.KubeConfig);
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, pool.KubeConfig, pool.Scratch);
+        await DeployAsync(cluster, "web", "RollingUpdate");
+        var pods = (await cluster.UntilAsync(Pods, all => AreTwoReady([.. all.Items("items")]))).Items("items")
+            .ToList();
+        var (node, pod, input) = (NodeOf(pods[0]), pods[0].Text("metadata", "name"), new string('x', 3 << 20));
+        pods.Add(await cluster.CreateAsync(
+            Pods, "{metadata: {name: tools}, spec: {containers: [{name: c, image: tools}]}}"));
+        await cluster.UntilAsync($"{Pods}/tools", tools => IsReady(tools!));
+        foreach (var port in pool.ApiPorts.Values)
+        {
+            var server = $"--server=https://{pool.AddressOf(254)}:{port}";
+            Assert.Contains("version 1", await kubectl.OkAsync(server, "get", "--raw", $"{Pods}/{pod}/proxy/"));
+            Assert.Equal($"{input.Length}",
+                (await kubectl.OkWithInputAsync(input, server, "exec", "-i", "tools", "--", "wc", "-c")).Trim());
+        }
+
+        // Two silent nodes would count as a partition, which taints neither, so the other agent uses another server.
+        foreach (var isKilled in (bool[])[false, false, true])
+        {
+            var port = await ServerPortAsync(pool, node);
+            await pool.OnAsync(
+                NodeOf(pods[1]), $"iptables -F OUTPUT; iptables -I OUTPUT -p tcp --dport {port} -j DROP");
+            await ServerPortAsync(pool, NodeOf(pods[1]), except: port);
+            var name = pool.ApiPorts.Single(one => one.Value == port).Key;
+            output.WriteLine($"losing {name}; the leader is {await pool.LeaderAsync()}");
+            if (isKilled) pool.Servers[name].KillHard();
+            else pool.Servers[name].Pause();
+            await ServerPortAsync(pool, node, except: port);
+            using var survivors = new JsonCluster(pool.KubeConfig);
+            await UntilRenewedTwiceAsync(survivors, node);
+            if (!isKilled) pool.Servers[name].Resume();
+        }
+
+        Assert.DoesNotContain((await cluster.FindAsync("/api/v1/events")).Items("items"),
+            one => one.Text("reason") is "NodeSilent" or "NodeNotReady");
+        Assert.Equal(NamesOf(pods), NamesOf([.. (await cluster.FindAsync(Pods)).Items("items")]));
+    }
+
+    /// <summary>Waits until a machine has exactly one connection to the servers, and returns its port.</summary>
+    private static async Task<int> ServerPortAsync(MachinePool pool, string machine, int except = 0) =>
+        (await Eventually.BecomesAsync(async () =>
+        {
+            var words = (await pool.OnAsync(machine, "ss -Htn state established")).Split();
+            return pool.ApiPorts.Values
+                .SelectMany(port => words.Where(word => word.Split(':')[^1] == $"{port}"), (port, _) => port).ToList();
+        }, ports => ports is [var only] && only != except, JsonCluster.Timeout))[0];
+
+    // That outlasts the rounds in which the leader would taint the node.
+    private static async Task UntilRenewedTwiceAsync(JsonCluster cluster, string node)
+    {
+        var seen = new HashSet<string>();
+        await cluster.UntilAsync($"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}",
+            lease => seen.Add(lease.Text("spec", "renewTime")) && seen.Count == 3);
+    }
+
     private static string SilenceOf(JsonObject? node) => node.Items("spec", "taints")
         .FirstOrDefault(taint => taint.Text("key") == "controlplane.dev/silent").Text("value");
 
@@ -123,9 +176,6 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
                     image: nginx
                     readinessProbe: {httpGet: {port: 80}, periodSeconds: 1, timeoutSeconds: 10}
             """);
-
-    private static string Annotation(JsonObject? lease, string name) =>
-        lease.Text("metadata", "annotations", $"controlplane.dev/{name}");
 
     private static bool AreTwoReady(List<JsonObject> pods) => pods.Count == 2 && pods.TrueForAll(IsReady);
 

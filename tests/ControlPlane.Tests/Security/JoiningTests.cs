@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -10,6 +11,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -261,6 +263,35 @@ public sealed class JoiningTests : IAsyncLifetime
         api.LearnServers(_host.Addresses);
         await api.FetchAsync(HttpMethod.Get, "/version");
         await Assert.ThrowsAsync<ArgumentException>(() => dial.WaitAsync(ServerFixture.Deadline));
+    }
+
+    [Fact]
+    public async Task An_agent_resumes_its_TLS_session_with_its_identity_and_may_not_use_the_relay()
+    {
+        var joined = await JoinAsync("agent", "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var config = joined.Config with { Servers = [new($"https://{listener.LocalEndpoint}")] };
+        var helloSizes = new List<int>();
+        for (var round = 0; round < 3; round++)
+        {
+            using var connection = ApiConnection.ForAgent(config);
+            var request = connection.Affinity!.OpenSocketAsync(ServerRoutes.AgentRelay, default);
+            using var client = await listener.AcceptTcpClientAsync();
+            using var server = new TcpClient("127.0.0.1", _host.Addresses[0].Port);
+            _ = client.GetStream().CopyToAsync(server.GetStream());
+            var header = new byte[5];
+            await server.GetStream().ReadExactlyAsync(header);
+            helloSizes.Add((header[3] << 8) | header[4]);
+            await client.GetStream().WriteAsync(header);
+            _ = server.GetStream().CopyToAsync(client.GetStream());
+            var denial = await Assert.ThrowsAsync<ApiException>(() => request);
+            Assert.Equal(403, denial.Status.Code);
+            Assert.Contains("system:node:worker-1", denial.Message, StringComparison.Ordinal);
+        }
+
+        // A ServerHello that resumes a session has the extension pre_shared_key, which takes six bytes.
+        Assert.Equal([0, 6, 6], helloSizes.Select(size => size - helloSizes[0]));
     }
 
     private async Task<NodeCredentials> JoinAsync(string directory, string nodes, string token)

@@ -45,7 +45,7 @@ public sealed partial class ApiErrorsTests
         // ApiErrors itself, and code that forwards an error from a server or agent.
         string[] exempt =
         [
-            "Errors/ApiErrors.cs", "Client/Http/StatusBody.cs", "Agents/AgentConnection.cs",
+            "Errors/ApiErrors.cs", "Client/Http/StatusBody.cs", "Agents/AgentResponse.cs",
             "Sessions/AgentSessions.cs",
         ];
         var others = Repository.Files("src", ".cs")

@@ -1,10 +1,47 @@
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Agents;
 using ControlPlane.Tests.Agent;
+using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Logs;
 
 public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
+    [Fact]
+    public void A_relayed_agent_is_silent_only_while_its_server_confirms_that_and_it_has_no_other_stream()
+    {
+        var time = new FakeTimeProvider();
+        var connections = new AgentConnections(time, TimeSpan.FromSeconds(40));
+        var first = Connect();
+        connections.Ping(null);
+        first.OnResult(PingResult.Pending);
+        Assert.Equal(["n"], connections.SilentNodes());
+
+        // Its server is paused.
+        connections.Ping(null);
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Empty(connections.SilentNodes());
+
+        // The agent moves, and the first server resumes.
+        var second = Connect();
+        first.OnResult(PingResult.Pending);
+        Assert.Same(second, connections.Find("n"));
+        Assert.Empty(connections.SilentNodes());
+        connections.Remove(first, isDisconnected: true);
+        connections.Remove(second, isDisconnected: false);
+        Assert.Empty(connections.SilentNodes());
+
+        connections.Remove(Connect(), isDisconnected: true);
+        Assert.Equal(PingResult.Disconnected, connections.ResultOf("n"));
+
+        RelayedAgent Connect()
+        {
+            RelayedAgent agent = new(1, new(null!, time), null!, time, default) { ConnectedAt = time.GetTimestamp() };
+            connections.Register(agent, ["n"]);
+            return agent;
+        }
+    }
+
     [Fact]
     public async Task A_node_is_not_silent_after_its_agent_is_rolled_back_to_a_release_without_pings()
     {

@@ -76,7 +76,7 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
         var @namespace = await RunningPodAsync("nowhere");
         var (code, response) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log");
         Assert.Equal(503, code);
-        Assert.Contains("the agent of node \"nowhere\" is not connected to this server",
+        Assert.Contains("the agent of node \"nowhere\" is not connected",
             response!["message"]!.ToString());
     }
 
