@@ -29,14 +29,8 @@ internal static class FleetMain
         arguments.RejectOthers();
         var input = Task.Factory.StartNew(Console.ReadLine, TaskCreationOptions.LongRunning);
         var nodes = new (AgentHost Agent, NetworkWatches Network)[count];
-        await Parallel.ForAsync(0, count, async (index, _) =>
-        {
-            if (input.IsCompleted) return;
-            // Spread the agents over the servers, as a load balancer would.
-            var preferred = (first + index) % servers.Length;
-            var config = admin with { Servers = [.. servers[preferred..], .. servers[..preferred]] };
-            nodes[index] = await StartAsync(first + index, config, capacity, decodes: index == 0);
-        });
+        await StartNodeAsync(0, default);
+        await Parallel.ForAsync(1, count, StartNodeAsync);
         Console.WriteLine("Ready");
         while (await input is { } line)
         {
@@ -47,10 +41,19 @@ internal static class FleetMain
         }
 
         return 0;
+
+        async ValueTask StartNodeAsync(int index, CancellationToken _)
+        {
+            if (input.IsCompleted) return;
+            // Spread the agents over the servers, as a load balancer would.
+            var preferred = (first + index) % servers.Length;
+            var config = admin with { Servers = [.. servers[preferred..], .. servers[..preferred]] };
+            nodes[index] = await StartAsync(first + index, config, capacity, index == 0 ? null : nodes[0].Network);
+        }
     }
 
     private static async Task<(AgentHost, NetworkWatches)> StartAsync(
-        int number, ClientConfig admin, NodeCapacity capacity, bool decodes)
+        int number, ClientConfig admin, NodeCapacity capacity, NetworkWatches? decoder)
     {
         var (name, high, low, podCount) = ($"n{number}", number >> 8, number & 255, 0);
         var directory = Directory.CreateDirectory(name).FullName;
@@ -77,6 +80,6 @@ internal static class FleetMain
         });
         await agent.StartAsync(default);
         await agent.WhenRegistered;
-        return (agent, new(connector.Client, decodes));
+        return (agent, new(connector.Client, decoder));
     }
 }

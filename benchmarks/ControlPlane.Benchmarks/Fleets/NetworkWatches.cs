@@ -1,6 +1,6 @@
+using System.Globalization;
 using System.IO.Compression;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Services;
@@ -13,24 +13,25 @@ namespace ControlPlane.Benchmarks.Fleets;
 /// <summary>The watches that an agent with a pod network has, and one with a simulated runtime lacks.</summary>
 /// <remarks>
 /// One host cannot decode the whole cluster once per node, so most nodes discard the bytes of the large watches. They
-/// therefore cannot resume, and list again after each interruption, which is the worst case for the servers.
+/// resume from the revision that the decoding node of their process had when they were interrupted.
 /// </remarks>
 internal sealed class NetworkWatches
 {
     private static readonly CompactQuery[] Large =
         [CompactQuery.Nodes, CompactQuery.Services, CompactQuery.EndpointSlices];
 
-    private readonly Informer[] _informers = [];
+    private readonly Informer[] _informers;
     private int _openCount;
 
-    public NetworkWatches(HttpResourceClient client, bool decodes)
+    /// <param name="decoder">The node that decodes, or null for this one.</param>
+    public NetworkWatches(HttpResourceClient client, NetworkWatches? decoder)
     {
         var group = new InformerGroup(client, TimeProvider.System);
         group.Watch(ClusterFeature.Key);
         group.Watch(NetworkPolicyView.Resource);
         group.Watch(CompactQuery.LoadBalancers);
-        if (decodes) _informers = Array.ConvertAll(Large, query => group.Watch(query));
-        foreach (var query in Large) _ = DiscardAsync(client.Connection, query);
+        _informers = decoder?._informers ?? Array.ConvertAll(Large, query => group.Watch(query));
+        foreach (var (query, decoded) in Large.Zip(_informers)) _ = DiscardAsync(client.Connection, query, decoded);
     }
 
     public bool IsConnected => Volatile.Read(ref _openCount) == Large.Length;
@@ -39,38 +40,33 @@ internal sealed class NetworkWatches
     public (int Routes, int Endpoints) Counts() => (_informers[0].Cache.Count, _informers[2].Views<EndpointSlice>()
         .Sum(slice => slice.Endpoints.Count(one => one is { NodeName: not null, Conditions.Ready: true })));
 
-    private async Task DiscardAsync(ApiConnection connection, CompactQuery query)
+    private Task DiscardAsync(ApiConnection connection, CompactQuery query, Informer decoded)
     {
-        var path = $"{query.Resource.Path(null)}?{CompactQuery.Parameter}=1"
+        var path = $"{query.Resource.Path(null)}?{CompactQuery.Parameter}=1&deltas=1"
             + $"&labelSelector={Uri.EscapeDataString(query.Query.LabelSelector ?? "")}";
-        for (var failures = 1; ; failures++)
+        var loop = new ListWatch(Backoff.Connections, TimeProvider.System, Random.Shared) { IsRetryable = _ => true };
+        return loop.RunAsync(() => ListAsync(connection, path), async after =>
         {
-            try
-            {
-                using var watch = await connection.SendAsync(
-                    HttpMethod.Get, $"{path}&watch=1&resourceVersion={await ListAsync(connection, path)}");
-                failures = 1;
-                Interlocked.Increment(ref _openCount);
-                await watch.Content.CopyToAsync(Stream.Null).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                Interlocked.Decrement(ref _openCount);
-            }
-            catch (Exception error) when (error is IOException or HttpRequestException or ApiException)
-            {
-                // Retry with backoff, as an informer does.
-            }
-
-            await Task.Delay(Backoff.Connections.After(failures, Random.Shared.NextDouble()));
-        }
+            var (watch, onLost) = await connection.OpenWatchAsync($"{path}&watch=1&resourceVersion={after}", default);
+            Interlocked.Increment(ref _openCount);
+            var discarding = watch.Content.CopyToAsync(Stream.Null);
+            await discarding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (discarding.IsFaulted) onLost();
+            watch.Dispose();
+            Interlocked.Decrement(ref _openCount);
+            if (decoded.Revision > after) loop.Advance(decoded.Revision);
+        }, default);
     }
 
     /// <returns>The list's revision, which is in its first bytes.</returns>
-    private static async Task<string> ListAsync(ApiConnection connection, string path)
+    private static async Task<long> ListAsync(ApiConnection connection, string path)
     {
         using var list = await connection.SendAsync(HttpMethod.Get, path);
         var (body, head) = (await list.Content.ReadAsStreamAsync(), new byte[200]);
         var count = await body.ReadAtLeastAsync(head, head.Length, throwOnEndOfStream: false);
         await body.CopyToAsync(Stream.Null);
         using var text = new StreamReader(new GZipStream(new MemoryStream(head, 0, count), CompressionMode.Decompress));
-        return (await text.ReadToEndAsync()).Split("\"resourceVersion\":\"")[1].Split('"')[0];
+        var revision = (await text.ReadToEndAsync()).Split("\"resourceVersion\":\"")[1].Split('"')[0];
+        return long.Parse(revision, CultureInfo.InvariantCulture);
     }
 }

@@ -69,7 +69,7 @@ internal sealed class CompactEndpoint(PipelineContext context, CancellationToken
             CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping, timeout.Token);
         try
         {
-            await feed.WatchAsync(after, async bytes =>
+            await feed.WatchAsync(after, http.Request.Flag("deltas"), async bytes =>
             {
                 if (!http.Response.HasStarted) await StartAsync(http);
                 var output = http.Response.BodyWriter;

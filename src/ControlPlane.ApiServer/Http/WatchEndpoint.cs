@@ -2,6 +2,7 @@ using System.IO.Pipelines;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Reads;
@@ -24,6 +25,8 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
 
     // Without timeoutSeconds a watch lasts 30 to 60 minutes, with jitter so that clients do not reconnect at once.
     private static readonly TimeSpan DurationMin = TimeSpan.FromMinutes(30);
+
+    private readonly LastChanges _lastChanges = new(pipeline.Context.Store, pipeline.Context.Values);
 
     public async Task ServeAsync(HttpContext http, Selection selection, CancellationToken cancellationToken)
     {
@@ -49,6 +52,11 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
         var snapshot = start.NeedsSnapshot
             ? await pipeline.ListAsync(new ListRequest(selection, start.Freshness), ending.Token)
             : null;
+        if (snapshot is null && revision > 0 && http.Caller().IsIn(Caller.Nodes))
+        {
+            revision = await _lastChanges.SkipAsync(selection, revision.Value, ending.Token);
+        }
+
         using var cursor = await pipeline.WatchAsync(
             selection, snapshot?.Revision ?? revision
                 ?? (await pipeline.Context.Store.ReadAsync(ending.Token)).Revision.Value, ending.Token,

@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Storage;
 /// </summary>
 internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueValidator values)
 {
-    private const int ChangesPerRead = 1024;
+    protected const int ChangesPerRead = 1024;
 
     // Catching up with more can take seconds, and Raft needs the thread pool.
     private const int InlineRevisionsMax = 20_000;
@@ -49,12 +49,15 @@ internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueVa
             foreach (var (revision, key, current, _) in read.Changes)
             {
                 if (!key.Span.StartsWith(_prefix)) continue;
-                Apply(key.Span, current is null ? null : values.Check(resource, current), revision.Value);
+                Apply(key.Span, Check(current), revision.Value);
             }
 
             Revision = read.Through.Value;
         }
     }
+
+    /// <summary>Returns null if the record is null or invalid.</summary>
+    protected Record? Check(Record? record) => record is null ? null : values.Check(resource, record);
 
     /// <summary>Clears the state. All objects that exist at the revision are applied next.</summary>
     protected abstract void Reset(long revision);

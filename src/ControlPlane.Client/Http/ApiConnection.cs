@@ -218,6 +218,25 @@ public sealed class ApiConnection : IDisposable
     /// <summary>Creates a connection that has an <see cref="Affinity"/>.</summary>
     internal static ApiConnection ForAgent(ClientConfig config) => new(config, null, null, hasAffinity: true);
 
+    /// <summary>Starts a watch. After an interruption, an agent's watches first wait for their connection.</summary>
+    /// <returns>The response, and what to call if reading it fails.</returns>
+    internal async Task<(HttpResponseMessage Response, Action OnLost)> OpenWatchAsync(
+        string pathAndQuery, CancellationToken cancellationToken)
+    {
+        var epoch = Affinity is null ? 0 : await Affinity.WhenConnectedAsync(cancellationToken);
+        try
+        {
+            return (await SendAsync(HttpMethod.Get, pathAndQuery, cancellationToken: cancellationToken), OnLost);
+        }
+        catch (ServerUnreachableException)
+        {
+            OnLost();
+            throw;
+        }
+
+        void OnLost() => Affinity?.OnInterrupted(epoch);
+    }
+
     /// <summary>Switches to a server if it is ready. The check opens the connection that is used afterward.</summary>
     /// <param name="isWanted">Asked after the check.</param>
     internal async Task<bool> TryMoveAsync(Uri server, Func<bool> isWanted, CancellationToken cancellationToken)

@@ -54,40 +54,30 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
         }
     }
 
-    public async IAsyncEnumerable<WatchEvent> WatchAsync(
+    public IAsyncEnumerable<WatchEvent> WatchAsync(
+        ResourceDescriptor resource, ListQuery query, long afterRevision, CancellationToken cancellationToken) =>
+        WatchAsync(resource, query, afterRevision, null, cancellationToken);
+
+    /// <param name="deltas">If set, the server may send deltas. The events are whole objects in any case.</param>
+    internal async IAsyncEnumerable<WatchEvent> WatchAsync(
         ResourceDescriptor resource,
         ListQuery query,
         long afterRevision,
+        DeltaDecoder? deltas,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var path = resource.Path(query.Namespace)
             + QueryString.Of(
                 ("watch", "1"), ("allowWatchBookmarks", "true"), ("resourceVersion", afterRevision.ToString()),
                 ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector),
-                (CompactQuery.Parameter, query.IsCompact ? "1" : null));
-        var epoch = connection.Affinity is { } affinity ? await affinity.WhenConnectedAsync(cancellationToken) : 0;
-        using var response = await OpenAsync();
+                (CompactQuery.Parameter, query.IsCompact ? "1" : null), ("deltas", deltas is null ? null : "1"));
+        var (opened, onLost) = await connection.OpenWatchAsync(path, cancellationToken);
+        using var response = opened;
         await using var body = await ApiConnection.OpenBodyAsync(response, cancellationToken);
-        using var watched = new IdleTimeoutReader(body, connection.Time, cancellationToken)
-        {
-            OnLost = () => connection.Affinity?.OnInterrupted(epoch),
-        };
+        using var watched = new IdleTimeoutReader(body, connection.Time, cancellationToken) { OnLost = onLost };
         await foreach (var line in WatchReader.LinesAsync(watched.ReadAsync))
         {
-            yield return WatchReader.Parse(resource, line.Span);
-        }
-
-        async Task<HttpResponseMessage> OpenAsync()
-        {
-            try
-            {
-                return await connection.SendAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);
-            }
-            catch (ServerUnreachableException)
-            {
-                connection.Affinity?.OnInterrupted(epoch);
-                throw;
-            }
+            yield return deltas?.Parse(line.Span) ?? WatchReader.Parse(resource, line.Span);
         }
     }
 

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client.Http;
 
 namespace ControlPlane.Client.Informers;
 
@@ -191,8 +193,10 @@ public sealed class Informer
     private async Task WatchAsync(ListWatch stream, CancellationToken cancellationToken)
     {
         var batch = new List<WatchEvent>();
-        await using var events = _client.WatchAsync(Resource, _query, _cache.Revision, cancellationToken)
-            .GetAsyncEnumerator(cancellationToken);
+        var watch = _client is HttpResourceClient http && _query.IsCompact && Resource == EndpointSlice.Resource
+            ? http.WatchAsync(Resource, _query, _cache.Revision, new(_cache.All()), cancellationToken)
+            : _client.WatchAsync(Resource, _query, _cache.Revision, cancellationToken);
+        await using var events = watch.GetAsyncEnumerator(cancellationToken);
         var hasMoved = await events.MoveNextAsync();
         while (hasMoved)
         {

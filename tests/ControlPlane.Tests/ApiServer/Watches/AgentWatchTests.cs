@@ -3,13 +3,16 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Compact;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Client.Informers;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -128,8 +131,98 @@ public sealed class AgentWatchTests : IAsyncLifetime
             "\"kubernetes.io/service-name\":\"web\"", $$""" "endpoints":[{"hostname":"h","zone":"{{zone}}"}] """);
     }
 
+    [Fact]
+    public async Task A_resumed_watch_skips_the_history_exactly_if_it_has_missed_nothing()
+    {
+        await using var feeds = new WatchFeeds(_server.Store, new(NullLogger.Instance));
+        var (index, start, skips) = (new LastChanges(_server.Store, new(NullLogger.Instance)), Revision, 0);
+        for (var round = 0; round < 300; round++)
+        {
+            var (kind, field) =
+                _random.GetItems([(Pod.Resource, "spec.nodeName"), (Secret.Resource, "metadata.name")], 1)[0];
+            await WriteAsync(kind, $"n{_random.Next(20)}", "",
+                _random.Next(5) == 0 ? null : $$""" "spec":{"nodeName":"n{{_random.Next(20)}}"} """);
+            var after = Revision - _random.Next(16, 60);
+            if (after < start) continue;
+            var selection = Selection.Parse(kind, null, null, $"{field}=n{_random.Next(20)}");
+            using var cursor = feeds.Open(selection, after);
+            var isQuiet = await ReadAsync(cursor) is [];
+            Assert.Equal(isQuiet ? Revision : after, await index.SkipAsync(selection, after, _timeout.Token));
+            if (isQuiet) skips++;
+        }
+
+        Assert.InRange(skips, 10, 250);
+    }
+
+    [Fact]
+    public async Task A_compact_watch_resumes_on_a_server_that_started_later()
+    {
+        var query = CompactQuery.Nodes.Query;
+        foreach (var name in (string[])["same", "gone", "changed"])
+        {
+            await WriteAsync(Node.Resource, name, "", "\"spec\":{}");
+        }
+
+        var after = Revision;
+        await WriteAsync(Node.Resource, "gone", "", null);
+        await WriteAsync(Node.Resource, "changed", "", """ "spec":{"podCIDR":"10.0.0.0/24"} """);
+        for (var round = 0; round < 2; round++)
+        {
+            var events = await Connect(_server.Host).WatchAsync(Node.Resource, query, after, _timeout.Token).Take(3)
+                .Select(step => $"{step.Type} {step.Object?.Name}").ToListAsync();
+            Assert.Equal(["Deleted gone", "Modified changed", "Bookmark "], events);
+        }
+    }
+
+    [Fact]
+    public async Task An_informer_follows_deltas_without_listing_again_and_a_wrong_base_is_detected()
+    {
+        var (agent, query, kind) = (Connect(_server.Host), CompactQuery.EndpointSlices.Query, EndpointSlice.Resource);
+        var (hosts, errors) = (Enumerable.Range(0, 100).ToList(), new List<Exception>());
+        await WriteSliceAsync();
+        await using var group = new InformerGroup(agent, TimeProvider.System)
+        {
+            OnInterrupted = (_, error) => errors.Add(error),
+        };
+        var informer = group.Watch(CompactQuery.EndpointSlices);
+        for (var round = 0; round < 40; round++)
+        {
+            for (var count = _random.Next(1, 4); count > 0; count--)
+            {
+                hosts.RemoveAt(_random.Next(hosts.Count));
+                hosts.Insert(_random.Next(hosts.Count), _random.Next(300));
+                if (_random.Next(9) == 0) await WriteAsync(kind, "s", "", null);
+                await WriteSliceAsync();
+            }
+
+            while (informer.Views<EndpointSlice>().Find(one => one.Metadata.Name == "s") is not { } slice
+                || !slice.Endpoints.Select(one => one.Hostname).SequenceEqual(hosts.Select(host => $"h{host}")))
+            {
+                await group.WaitAsync(null, _timeout.Token);
+            }
+        }
+
+        Assert.Empty(errors);
+        var after = informer.Revision;
+        hosts.Add(1000);
+        await WriteSliceAsync();
+        var events = agent.WatchAsync(kind, query, after, new([]), _timeout.Token);
+        Assert.Equal(410, (await Assert.ThrowsAsync<ApiException>(async () => await events.ToListAsync())).Status.Code);
+
+        Task WriteSliceAsync() => WriteAsync(kind, "s", "",
+            $"\"endpoints\":[{string.Join(',', hosts.Select(host => $$"""{"hostname":"h{{host}}"}"""))}]");
+    }
+
+    [Fact]
+    public void A_delta_has_only_the_changed_endpoint()
+    {
+        var before = $"{{\"endpoints\":[{string.Join(',', Enumerable.Range(0, 100).Select(n => $"{{\"n\":{n}}}"))}]}}";
+        var delta = EndpointDelta.Encode(
+            Encoding.UTF8.GetBytes(before), Encoding.UTF8.GetBytes(before.Replace(":40}", ":400}")));
+        Assert.StartsWith("""{"endpoints":[[0,40],{"n":400},[41,59]],"base":""", Encoding.UTF8.GetString(delta!));
+    }
+
     [Theory]
-    [InlineData(ServerFixture.NodeToken, 1, 410)]
     [InlineData(ServerFixture.NodeToken, 1_000_000, 410)]
     [InlineData(ServerFixture.NobodyToken, 1, 403)]
     public async Task A_compact_watch_needs_permission_and_a_known_revision(string token, long after, int code)
