@@ -137,7 +137,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
                 new StorageLimitMonitor(runner, runtime, Path.GetFullPath(data), time, tasks).Start();
                 var refresher = new VolumeRefresher(
                     () => runner.Actors, Path.GetFullPath(data), sources, () => GetHostInfo(node), journal, time);
-                tasks.Run("volume-refresh", refresher.RunAsync);
+                tasks.Run("volume-refresh", stopping => refresher.RunAsync(client, stopping));
             },
         };
     }

@@ -97,6 +97,11 @@ public sealed record ListQuery(string? Namespace = null, string? LabelSelector =
     /// <summary>Whether this is the query of a <see cref="CompactQuery"/>.</summary>
     public bool IsCompact { get; internal init; }
 
+    /// <summary>
+    /// For an agent that selects one ConfigMap or Secret by name: a pod of its node that uses the object.
+    /// </summary>
+    public string? ForPod { get; init; }
+
     public static readonly ListQuery All = new();
 }
 

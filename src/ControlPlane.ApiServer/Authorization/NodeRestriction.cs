@@ -10,6 +10,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
+using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Authorization;
 
@@ -22,6 +23,13 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
 {
     /// <summary>The query parameter by which an agent names the pod that needs a Secret, ConfigMap or claim.</summary>
     public const string PodParameter = "pod";
+
+    /// <summary>
+    /// Whether this is an agent's list or watch of a ConfigMap or Secret for a pod. It is authorized as a get (ADR 82).
+    /// </summary>
+    public static bool IsForPod(Caller caller, string verb, string group, string resource, HttpRequest request) =>
+        (verb, group, resource) is ("list" or "watch", "", "configmaps" or "secrets")
+        && NodeScope.Of(caller) is not null && request.Query.ContainsKey(PodParameter);
 
     /// <summary>Checks a request for a single object.</summary>
     /// <param name="verb">As in <see cref="AccessRequest"/>.</param>

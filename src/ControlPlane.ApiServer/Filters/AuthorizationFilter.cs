@@ -39,6 +39,8 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
         {
             PodReports.Path => ReportEndpoint.Access,
             UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
+            _ when NodeRestriction.IsForPod(caller, info.Verb, info.Group, info.Resource, http.Request) =>
+                info.Access with { Verb = "get" },
             _ => info.Access,
         };
         Require(caller, access, guard);

@@ -40,6 +40,12 @@ internal sealed class ResourceEndpoint(
         // OPTIONS has no verb, so as on Kubernetes only a rule for all verbs allows it.
         if (!(target.IsProxy && HttpMethods.IsOptions(http.Request.Method))) RequireVerb(target, verb);
         var cancellationToken = http.RequestAborted;
+        if (NodeRestriction.IsForPod(caller, verb, target.Resource.Group, target.Resource.Plural, http.Request))
+        {
+            await ServeForPodAsync(http, target, verb, caller);
+            return;
+        }
+
         if (target.Name is not null && NodeScope.Of(caller) is { } scope)
         {
             await nodes.CheckAsync(
@@ -53,6 +59,23 @@ internal sealed class ResourceEndpoint(
         }
 
         await ServeAllowedAsync(http, target, verb, caller, cancellationToken);
+    }
+
+    private async Task ServeForPodAsync(HttpContext http, RequestTarget target, string verb, Caller caller)
+    {
+        var (selection, pod) = (SelectionOf(http.Request, target), http.Request.Text(NodeRestriction.PodParameter));
+        if (selection is not { Namespace: { } space, ExactName: { Length: > 0 } name })
+        {
+            throw ApiErrors.ForbiddenPath($"an agent may {verb} only one of the {target.Resource.Plural}: name its "
+                + "namespace, and add fieldSelector=metadata.name=NAME");
+        }
+
+        await AuthorizeAsync();
+        await (verb == "list" ? ListAsync(http, target, caller, http.RequestAborted)
+            : watches.ServeAsync(http, selection, http.RequestAborted, AuthorizeAsync));
+
+        ValueTask AuthorizeAsync() => nodes.CheckAsync(
+            NodeScope.Of(caller)!.Value, new(target.Resource, space, name), "get", pod, http.RequestAborted);
     }
 
     private Task ServeAllowedAsync(

@@ -28,7 +28,9 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
 
     private readonly LastChanges _lastChanges = new(pipeline.Context.Store, pipeline.Context.Values);
 
-    public async Task ServeAsync(HttpContext http, Selection selection, CancellationToken cancellationToken)
+    /// <param name="authorize">Called before changes and bookmarks are sent. Its error ends the watch.</param>
+    public async Task ServeAsync(
+        HttpContext http, Selection selection, CancellationToken cancellationToken, Func<ValueTask>? authorize = null)
     {
         var request = http.Request;
         request.ValidateWatch();
@@ -91,7 +93,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
             // A watch can last an hour, so release the initial list.
             snapshot = null;
             await output.SendAsync(token);
-            await FollowAsync(output, frames, cursor, start.AllowsBookmarks, token);
+            await FollowAsync(output, frames, cursor, start.AllowsBookmarks, authorize, token);
         }
     }
 
@@ -118,6 +120,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
         WatchFrames frames,
         WatchCursor cursor,
         bool allowsBookmarks,
+        Func<ValueTask>? authorize,
         CancellationToken cancellationToken)
     {
         await using var cancelled = cancellationToken.UnsafeRegister(
@@ -133,6 +136,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
             try
             {
                 cursor.Read(changes, ChangesPerRead);
+                if (authorize is not null) await authorize();
                 await pipeline.ConvertAsync(cursor, changes, cancellationToken);
             }
             catch (ApiException exception)

@@ -69,7 +69,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
         var path = resource.Path(query.Namespace)
             + QueryString.Of(
                 ("watch", "1"), ("allowWatchBookmarks", "true"), ("resourceVersion", afterRevision.ToString()),
-                ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector),
+                ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector), ("pod", query.ForPod),
                 (CompactQuery.Parameter, query.IsCompact ? "1" : null), ("deltas", deltas is null ? null : "1"));
         var (opened, onLost) = await connection.OpenWatchAsync(path, cancellationToken);
         using var response = opened;
@@ -187,7 +187,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
             var path = resource.Path(query.Namespace)
                 + QueryString.Of(
                     ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector),
-                    ("limit", pageSize?.ToString()), ("continue", next),
+                    ("limit", pageSize?.ToString()), ("continue", next), ("pod", query.ForPod),
                     (CompactQuery.Parameter, query.IsCompact ? "1" : null),
                     ("resourceVersion", at), ("resourceVersionMatch", at is null ? null : "Exact"));
             var page = await connection.FetchAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);

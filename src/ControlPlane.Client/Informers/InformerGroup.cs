@@ -20,14 +20,22 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
     /// <summary>Called with each error that interrupts a watch, which is then retried.</summary>
     public Action<ResourceDescriptor, Exception>? OnInterrupted { get; init; }
 
+    /// <summary>Like <see cref="OnInterrupted"/>, for a group with several informers of one resource.</summary>
+    internal Action<Informer, Exception>? OnInformerInterrupted { get; init; }
+
     /// <summary>Starts an informer.</summary>
     /// <param name="isRelevant">Selects the changes that wake the loop. If null, all do.</param>
     public Informer Watch(
         ResourceDescriptor resource, ListQuery? query = null, Func<CacheChange, bool>? isRelevant = null)
     {
-        var informer = new Informer(client, resource, query, indexes: [], time: time, chance: random)
+        Informer informer = null!;
+        informer = new(client, resource, query, indexes: [], time: time, chance: random)
         {
-            OnInterrupted = error => OnInterrupted?.Invoke(resource, error),
+            OnInterrupted = error =>
+            {
+                OnInterrupted?.Invoke(resource, error);
+                OnInformerInterrupted?.Invoke(informer, error);
+            },
             OnHandlerFailed = (_, _) => Signal(),
         };
         informer.OnChange(change =>

@@ -1,14 +1,15 @@
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
 /// <summary>
-/// Keeps the ConfigMap, Secret, downward API and projected volumes of running pods up to date. It polls, because an
-/// agent is authorized to get the objects that its pods use but not to list or watch them.
+/// Keeps the ConfigMap, Secret, downward API and projected volumes of running pods up to date. Their sources are
+/// watched, or polled if the server is too old to allow that.
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string data, ISourceReader reader,
@@ -16,7 +17,7 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
 {
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
-    // Limits a node to five requests per second on average, however many objects its pods mount.
+    // Limits polling to five requests per second on average, however many objects the pods mount.
     private static readonly TimeSpan IntervalPerRead = TimeSpan.FromMilliseconds(200);
 
     // The errors of the previous round, so that each is recorded as an event only once.
@@ -27,17 +28,20 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
     private ClusterTrust? _trust;
 
     /// <summary>Runs until canceled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    public async Task RunAsync(IResourceClient client, CancellationToken cancellationToken)
     {
-        for (var reads = 0; ; reads = await RefreshAsync(cancellationToken))
+        await using var watches = new SourceWatches(client, time);
+        for (var reads = 0; ; reads = await RefreshAsync(watches, cancellationToken))
         {
-            var pause = IntervalPerRead * reads;
-            await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
+            // The first pause also merges a burst of changes.
+            var pause = IntervalPerRead * Math.Max(1, reads);
+            await Task.Delay(pause, time, cancellationToken);
+            if (pause < IntervalMin) await watches.WaitAsync(IntervalMin - pause, cancellationToken);
         }
     }
 
     /// <returns>The number of objects polled. Pods in the same namespace share requests.</returns>
-    private async Task<int> RefreshAsync(CancellationToken cancellationToken)
+    private async Task<int> RefreshAsync(SourceWatches watches, CancellationToken cancellationToken)
     {
         // Capture the versions before the first request, since a concurrent container start can write newer content.
         var (now, schedule) = (time.GetUtcNow(), _refreshAt);
@@ -52,6 +56,9 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
             let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
             where Directory.Exists(path)
             select (pod, volume, path, AtomicWriter.VersionOf(path))).ToList();
+        await watches.SyncAsync(
+            mounted.SelectMany(one => ProjectedFiles.SourcesOf(one.volume), (one, name) => (one.pod, name)));
+        var watchedCount = 0;
         var fetched = new Dictionary<string, Dictionary<SourceName, SourceData?>>();
         var errors = new HashSet<(string, string)>();
         foreach (var (pod, volume, path, version) in mounted)
@@ -66,6 +73,13 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
             if (!fetched.TryGetValue(podNamespace, out var sources)) fetched[podNamespace] = sources = [];
             try
             {
+                foreach (var name in ProjectedFiles.SourcesOf(volume).Where(name => !sources.ContainsKey(name)))
+                {
+                    if (!watches.TryGet(podNamespace, name, out var source)) continue;
+                    sources[name] = source;
+                    watchedCount++;
+                }
+
                 var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
                 var tokens = await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken);
                 var files = await FilesOfAsync(pod, volume, sources, tokens.Files, cancellationToken);
@@ -100,7 +114,7 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         }
 
         _reported = errors;
-        return fetched.Values.Sum(sources => sources.Count);
+        return fetched.Values.Sum(sources => sources.Count) - watchedCount;
     }
 
     /// <param name="sources">The objects read so far. Missing ones are read and added.</param>
