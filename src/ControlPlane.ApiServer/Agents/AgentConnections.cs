@@ -8,6 +8,9 @@ namespace ControlPlane.ApiServer.Agents;
 /// </summary>
 internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeriod) : IAgentPings
 {
+    // An agent leaves a silent server after three keep-alive intervals, and may have to wait for an election.
+    private const int MoveIntervalsMax = 10;
+
     // By then the grace period has handled the node.
     private static readonly TimeSpan ClosedRetention = TimeSpan.FromMinutes(1);
 
@@ -17,6 +20,9 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     private readonly Dictionary<string, List<IAgent>> _byNode = [];
     private readonly Dictionary<string, long> _closedAt = [];
     private readonly Dictionary<RelayLink, string> _subscribers = [];
+
+    // The nodes whose server was lost, and that have not appeared on another one.
+    private readonly Dictionary<string, long> _stalledAt = [];
     private TaskCompletionSource _changed = NewSource();
     private long _lastId;
 
@@ -51,6 +57,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
                 if (_byNode.TryGetValue(node, out var agents)) agents.Add(agent);
                 else _byNode[node] = [agent];
                 _closedAt.Remove(node);
+                _stalledAt.Remove(node);
             }
 
             if (agent is AgentConnection local)
@@ -63,7 +70,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
         Interlocked.Exchange(ref _changed, NewSource()).SetResult();
     }
 
-    /// <param name="isDisconnected">False if only the link to its server was lost, which implies nothing.</param>
+    /// <param name="isDisconnected">False if only the link to its server was lost.</param>
     public void Remove(IAgent agent, bool isDisconnected)
     {
         lock (_gate)
@@ -121,7 +128,9 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
         {
             if (!_byNode.TryGetValue(node, out var agents))
             {
-                return _closedAt.ContainsKey(node) ? PingResult.Disconnected : PingResult.Unknown;
+                return _closedAt.ContainsKey(node) ? PingResult.Disconnected
+                    : _stalledAt.TryGetValue(node, out var since) && IsMoveOverdue(since) ? PingResult.Pending
+                    : PingResult.Unknown;
             }
 
             return agents.Exists(one => one is { HasPing: true, PingResult: PingResult.Responded })
@@ -132,7 +141,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     }
 
     public IEnumerable<string> SilentNodes() => Read(() => _agents
-        .Where(one => one.Key.PingResult == PingResult.Pending).SelectMany(one => one.Value)
+        .Where(one => one.Key.PingResult == PingResult.Pending).SelectMany(one => one.Value).Concat(_stalledAt.Keys)
         .Where(node => ResultOf(node) == PingResult.Pending).Concat(_closedAt.Keys).ToList());
 
     /// <summary>Forgets the nodes that disconnected long ago.</summary>
@@ -143,6 +152,11 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
             foreach (var (node, closedAt) in _closedAt)
             {
                 if (time.GetElapsedTime(closedAt) > ClosedRetention) _closedAt.Remove(node);
+            }
+
+            foreach (var (node, stalledAt) in _stalledAt)
+            {
+                if (time.GetElapsedTime(stalledAt) > ClosedRetention) _stalledAt.Remove(node);
             }
         }
     }
@@ -172,6 +186,9 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
 
     private static TaskCompletionSource NewSource() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    private bool IsMoveOverdue(long stalledAt) =>
+        time.GetElapsedTime(stalledAt).TotalSeconds > MoveIntervalsMax * Math.Max(1, Settings.KeepAliveSeconds);
+
     private RelayMessage Describe(AgentConnection local) =>
         new(local.Id) { Nodes = _agents[local], AgeSeconds = time.GetElapsedTime(local.ConnectedAt).TotalSeconds };
 
@@ -184,6 +201,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
             if (_byNode[node].Count > 0) continue;
             _byNode.Remove(node);
             if (isDisconnected && agent.HasPing) _closedAt[node] = time.GetTimestamp();
+            else if (agent is RelayedAgent) _stalledAt[node] = time.GetTimestamp();
         }
     }
 

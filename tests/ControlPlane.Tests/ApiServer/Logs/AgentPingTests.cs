@@ -8,7 +8,7 @@ namespace ControlPlane.Tests.ApiServer.Logs;
 public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
-    public void A_relayed_agent_is_silent_only_while_its_server_confirms_that_and_it_has_no_other_stream()
+    public void A_relayed_agent_is_silent_only_if_its_server_confirms_that_or_it_does_not_leave_a_lost_one()
     {
         var time = new FakeTimeProvider();
         var connections = new AgentConnections(time, TimeSpan.FromSeconds(40));
@@ -30,6 +30,10 @@ public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerF
         connections.Remove(first, isDisconnected: true);
         connections.Remove(second, isDisconnected: false);
         Assert.Empty(connections.SilentNodes());
+
+        // It does not move from the lost server.
+        time.Advance(TimeSpan.FromSeconds(11));
+        Assert.Equal(["n"], connections.SilentNodes());
 
         connections.Remove(Connect(), isDisconnected: true);
         Assert.Equal(PingResult.Disconnected, connections.ResultOf("n"));
