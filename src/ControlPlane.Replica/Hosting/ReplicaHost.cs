@@ -29,12 +29,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     // The capacity of the input queue. When it is full, callers and peers wait.
     private const int QueuedInputsMax = 16_384;
 
-    // With synchronous continuations, the thread that posts to an idle loop runs the iteration itself. The disk thread
-    // thus completes a durable write's caller without waking another thread. The loop keeps a borrowed thread for at
-    // most one iteration.
-    private readonly Channel<ReplicaInput> _inputs = Channel.CreateBounded<ReplicaInput>(
-        new BoundedChannelOptions(QueuedInputsMax) { SingleReader = true, AllowSynchronousContinuations = true });
-
+    private readonly Channel<ReplicaInput> _inputs = Channel.CreateBounded<ReplicaInput>(QueuedInputsMax);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ReplicaOptions _options;
     private readonly ClusterIdentity _identity;
@@ -66,6 +61,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         IStorageDirectory directory)
     {
         (_options, _identity, _lock, _storage) = (options, identity, directoryLock, storage);
+        _loopThread = new(() => _inputs.Reader.Count > 0);
         var self = new ReplicaId(identity.Self.MemberId);
         var disk = new MemberDisk(storage, options.HistoryBytes, options.Encryption);
         var recovered = disk.Recover(identity.Initial, options.KeptEntries, options.KeptBytes);
@@ -85,7 +81,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         _operations = new MemberOperations(TryPostAsync, this, identity.Self.ClusterId);
         _disk = new DiskThread(disk, number => Post(new ReplicaInput.Durable(number)), Fail, SetDiskFull);
         _io = new HostIO(
-            options, node, connector, _allowList, disk, _disk, Post, input => _inputs.Writer.TryWrite(input), Expel,
+            options, node, connector, _allowList, disk, _disk, Post, input => TryWrite(input), Expel,
             recovered.State.View);
         // The Unix time in seconds exceeds any member's number of starts.
         var incarnation = IncarnationFile.Increment(
@@ -104,8 +100,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         // A new disk may belong to a wiped member. Contact the peers first, so that any that know its old disk ID
         // reject it before it can vote.
         _firstConnections = identity.IsNew ? _io.WaitForFirstConnectionsAsync() : Task.CompletedTask;
-        _loopThread = new();
-        _loop = Task.Run(RunLoopAsync);
+        _loop = _loopThread.RunAsync(RunLoopAsync);
         _ticking = DedicatedThread.RunAsync("raft-tick", Tick);
         // A sole voter need not wait for an election timeout.
         IsSoleVoter = node.Configuration.IsSoleVoter(self);
@@ -256,12 +251,9 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         if (Interlocked.Exchange(ref _isDisposing, 1) != 0) return;
         await TransferLeadershipOnStopAsync();
         await _stopping.CancelAsync();
-        _inputs.Writer.TryComplete();
+        StopLoop();
         await _ticking;
-        // The loop can end on a borrowed thread, which the rest must not block.
         await _loop;
-        await Task.Yield();
-        await _loopThread.DisposeAsync();
         if (_listener is not null) await _listener.DisposeAsync();
         await _io.DisposeAsync();
         _disk.Dispose();
@@ -383,7 +375,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     {
         if (!_expelled.TrySetResult(reason)) return;
         _options.Logger.LogError("{Reason}", reason);
-        _inputs.Writer.TryComplete();
+        StopLoop();
     }
 
     private TaskCompletionSource<StoreView?> StartRead()
@@ -407,11 +399,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         var batch = new List<ReplicaInput>(IterationInputsMax);
         try
         {
-            while (true)
+            while (await _loopThread)
             {
-                var waiting = _inputs.Reader.WaitToReadAsync();
-                var isBorrowedThread = !waiting.IsCompleted;
-                if (!await waiting) break;
                 var hasTick = false;
                 while (batch.Count < IterationInputsMax && _inputs.Reader.TryRead(out var input))
                 {
@@ -422,6 +411,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
                 }
 
                 if (hasTick) batch.Add(ReplicaInput.Tick.One);
+                if (batch.Count == 0) continue;
                 if (!_firstConnections.IsCompleted)
                 {
                     batch.RemoveAll(
@@ -441,7 +431,6 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
                 }
 
                 batch.Clear();
-                if (isBorrowedThread && _inputs.Reader.TryPeek(out _)) await _loopThread;
             }
         }
         catch (Exception exception)
@@ -524,21 +513,37 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     private void Post(ReplicaInput input) => TryPost(input);
 
     /// <returns>False if the member is stopping, so that the input is no longer needed.</returns>
-    private bool TryPost(ReplicaInput input) => _inputs.Writer.TryWrite(input)
+    private bool TryPost(ReplicaInput input) => TryWrite(input)
         || TryPostAsync(input, CancellationToken.None).AsTask().GetAwaiter().GetResult();
 
     private async ValueTask<bool> TryPostAsync(ReplicaInput input, CancellationToken cancellationToken)
     {
-        if (_inputs.Writer.TryWrite(input)) return true;
+        if (TryWrite(input)) return true;
         try
         {
             await _inputs.Writer.WriteAsync(input, cancellationToken);
+            _loopThread.RunIfIdle();
             return true;
         }
         catch (ChannelClosedException)
         {
             return false;
         }
+    }
+
+    // The thread that posts to an idle loop runs the iteration itself. The disk thread thus completes a durable write's
+    // caller without waking another thread.
+    private bool TryWrite(ReplicaInput input)
+    {
+        if (!_inputs.Writer.TryWrite(input)) return false;
+        _loopThread.RunIfIdle();
+        return true;
+    }
+
+    private void StopLoop()
+    {
+        _inputs.Writer.TryComplete();
+        _loopThread.Stop();
     }
 
     private void SetDiskFull(string? problem)
@@ -556,7 +561,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     private void Fail(Exception exception)
     {
         if (Interlocked.Exchange(ref _hasFailed, 1) != 0) return;
-        _inputs.Writer.TryComplete();
+        StopLoop();
         _options.Fatal(exception);
     }
 }
