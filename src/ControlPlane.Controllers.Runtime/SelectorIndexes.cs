@@ -19,6 +19,9 @@ internal static class SelectorIndexes
     // Bounds the keys of a Service. Further labels of its selector are only checked on the result.
     private const int DepthMax = 6;
 
+    // The search tries each label at each matching prefix, on the task that delivers the pods of all namespaces.
+    private const int SearchedLabelsMax = 64;
+
     public static readonly ObjectIndex PodsByLabel = new("label", item =>
         ViewOf<Pod>(item) is { Status.PodIP: [_, ..], Metadata.Labels: { } labels }
             ? labels.Select(label => Append(item.Namespace, label)).ToHashSet() : []);
@@ -50,7 +53,8 @@ internal static class SelectorIndexes
     {
         if (pod is not { Status.PodIP: [_, ..], Metadata.Labels: { } labels }) return [];
         var services = new List<Service>();
-        if (world is IIndexedWorld indexed) Collect(indexed, pod.Metadata.Namespace!, Sorted(labels), services);
+        var indexed = labels.Count <= SearchedLabelsMax ? world as IIndexedWorld : null;
+        if (indexed is not null) Collect(indexed, pod.Metadata.Namespace!, Sorted(labels), services);
         else services.AddRange(world.All<Service>(pod.Metadata.Namespace));
         return services.Where(service => service.Selects(labels));
     }

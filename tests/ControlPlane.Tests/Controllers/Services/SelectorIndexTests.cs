@@ -60,6 +60,17 @@ public sealed class SelectorIndexTests
         static IEnumerable<string> NamesOf(IEnumerable<IResource> items) => items.Select(item => item.Metadata.Name);
     }
 
+    [Fact]
+    public void A_pod_with_thousands_of_labels_costs_no_more_than_a_scan()
+    {
+        var world = new CountingWorld();
+        string[] labels = [.. Enumerable.Range(0, 5000).Select(number => $"l{number:0000}=x")];
+        for (var i = 0; i < 100; i++) world.Put(Service.Resource, "a", $"s{i}", [labels[i]]);
+        var pod = world.Put(Pod.Resource, "a", "p", labels).As<Pod>();
+        Assert.Equal(100, SelectorIndexes.ServicesOf(pod, world).Count());
+        Assert.InRange(world.Reads, 0, 100);
+    }
+
     private sealed class CountingWorld : World, IIndexedWorld
     {
         private readonly Dictionary<ResourceDescriptor, ObjectCache> _caches = new()
@@ -91,8 +102,11 @@ public sealed class SelectorIndexTests
         public override IEnumerable<T> All<T>(string? @namespace = null) =>
             _caches[T.Resource].InNamespace(@namespace!).Select(Read<T>);
 
-        public IEnumerable<T> Indexed<T>(ObjectIndex index, string key) where T : class, IResource<T> =>
-            _caches[T.Resource].Indexed(index.Name, key).Select(Read<T>);
+        public IEnumerable<T> Indexed<T>(ObjectIndex index, string key) where T : class, IResource<T>
+        {
+            Reads++;
+            return _caches[T.Resource].Indexed(index.Name, key).Select(Read<T>);
+        }
 
         public override IEnumerable<T> OwnedBy<T>(IResource owner) => [];
 
