@@ -17,6 +17,7 @@ internal sealed class ObjectReader(PipelineContext context)
     private static readonly TimeSpan FutureRevisionTimeout = TimeSpan.FromSeconds(3);
 
     private readonly PodsByNode _podsByNode = new(context);
+    private readonly SemaphoreSlim _rebuilding = new(1);
 
     /// <exception cref="ApiException">404 if the object does not exist.</exception>
     public async ValueTask<ResourceObject> GetAsync(
@@ -82,10 +83,25 @@ internal sealed class ObjectReader(PipelineContext context)
 
         var latest = await AtLeastAsync(new Revision(freshness.Revision), cancellationToken);
         if (freshness.Kind == FreshnessKind.NotOlderThan || latest.Revision.Value == freshness.Revision) return latest;
-        return latest.At(new Revision(freshness.Revision)) ?? throw ApiErrors.Expired(isPage
+        return await AtAsync(latest, new(freshness.Revision), cancellationToken) ?? throw ApiErrors.Expired(isPage
             ? "The provided continue parameter is too old to display a consistent list result. Start a new list"
                 + " without the continue parameter."
             : $"The resourceVersion for the provided list is too old: {freshness.Revision} ({latest.Floor})");
+    }
+
+    // A rebuild can read all history from disk, and any user can request one. So they share one thread and its memory.
+    private async ValueTask<StoreView?> AtAsync(StoreView view, Revision revision, CancellationToken cancellationToken)
+    {
+        if (!view.NeedsRebuildAt(revision)) return view.At(revision);
+        await _rebuilding.WaitAsync(cancellationToken);
+        try
+        {
+            return await Task.Factory.StartNew(() => view.At(revision), TaskCreationOptions.LongRunning);
+        }
+        finally
+        {
+            _rebuilding.Release();
+        }
     }
 
     // Validation has converted the records without the webhook, so start again from the stored bytes.

@@ -21,6 +21,7 @@ internal sealed class WatchCursor : IDisposable
     private long _after;
     private long? _position;
     private long _passed;
+    private bool _isCatchingUp;
 
     public WatchCursor(
         WatchFeeds feeds, ResourceFeed feed, Selection selection, long afterRevision, bool isOfAnotherHistory)
@@ -75,7 +76,7 @@ internal sealed class WatchCursor : IDisposable
     }
 
     /// <summary>Completes when there may be new changes, or after <see cref="Wake"/>.</summary>
-    public ValueTask WaitAsync() => _signal.WaitAsync();
+    public ValueTask WaitAsync() => _isCatchingUp ? YieldAsync() : _signal.WaitAsync();
 
     public void Wake() => _signal.Set();
 
@@ -84,6 +85,13 @@ internal sealed class WatchCursor : IDisposable
         if (_inbox is not null) _feed.Inboxes.Close(_inbox);
         else _feed.Remove(this);
         _feeds.Count(-1);
+    }
+
+    // A watch that matches nothing would otherwise keep its thread while it reads all history from disk.
+    private async ValueTask YieldAsync()
+    {
+        _isCatchingUp = false;
+        await Task.Yield();
     }
 
     private bool ReadInbox(NodeInboxes.Inbox inbox, List<SelectedChange> changes)
@@ -162,8 +170,9 @@ internal sealed class WatchCursor : IDisposable
                 }
 
                 _after = Math.Max(_after, read.Through.Value);
+                _isCatchingUp = _after < view.Revision.Value;
                 // More changes may be available already, and the feed only signals new ones.
-                if (_after < view.Revision.Value || _feed.FirstAfter(_after) is { } next && next < _feed.NextSequence)
+                if (_isCatchingUp || _feed.FirstAfter(_after) is { } next && next < _feed.NextSequence)
                 {
                     Wake();
                 }

@@ -119,7 +119,13 @@ internal sealed class WatchFeeds : IAsyncDisposable
                 case ChangesOutcome.Compacted:
                     // The history was compacted past our position (a snapshot was installed). Reset the feeds; cursors
                     // find out from the store.
-                    foreach (var feed in _feeds.Values) feed.Reset(view.Revision.Value);
+                    foreach (var (name, feed) in _feeds)
+                    {
+                        feed.Reset(view.Revision.Value);
+                        // Its CRD may have changed in the gap.
+                        if (feed.Resource.Custom is not null && _feeds.TryRemove(name, out _)) feed.End();
+                    }
+
                     Volatile.Write(ref _processed, view.Revision.Value);
                     break;
             }

@@ -41,6 +41,9 @@ internal readonly struct HistoryView(
             count == 0 ? _chunks[index].BaseSum : slots[count - 1].SumAfter);
     }
 
+    public bool NeedsRebuildAt(Revision revision) => ChunkOf(revision) + 1 is var next && next < _end
+        && _chunks[next].IsArchived && rebuilt.Find(_chunks[next].BaseRevision) is null;
+
     /// <summary>Returns the next chunk that enough later history follows, or null.</summary>
     public HistoryChunk? NextToArchive(Revision after, long residentBytes)
     {

@@ -145,6 +145,9 @@ public sealed class StoreView
         return new StoreView(revision, CompactionFloor, tree, _leases, history, recordSum, LiveBytes, _limits);
     }
 
+    /// <summary>Returns whether <see cref="At"/> would read more than one chunk of archived history.</summary>
+    public bool NeedsRebuildAt(Revision revision) => revision >= Floor && _history.NeedsRebuildAt(revision);
+
     /// <summary>
     /// Returns the changes after <paramref name="after"/> up to this view's revision: at least one complete revision,
     /// and up to about <paramref name="limit"/> changes. The cursor may be one below a committed <see cref="Floor"/>,

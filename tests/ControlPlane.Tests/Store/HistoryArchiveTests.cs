@@ -90,7 +90,10 @@ public sealed class HistoryArchiveTests : IDisposable
     public void Only_the_first_page_of_a_list_rebuilds_its_revision()
     {
         _archive.Drain(_state);
+        Assert.True(_state.View.NeedsRebuildAt(new Revision(2)));
+        Assert.False(_state.View.NeedsRebuildAt(new Revision(RevisionCount - 1)));
         Assert.Equal("a=password2", _state.View.At(new Revision(2))!.Line());
+        Assert.False(_state.View.NeedsRebuildAt(new Revision(2)));
         var reads = _archive.ReadCount;
         _state.Run(Put("b", "later"));
         Assert.Equal("a=password2", _state.View.At(new Revision(2))!.Line());

@@ -1,6 +1,9 @@
 using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
@@ -8,6 +11,8 @@ using ControlPlane.ApiServer.Watches;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
+using ControlPlane.Store.States;
+using ControlPlane.Tests.InMemory;
 using CsCheck;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -92,6 +97,52 @@ public sealed class WatchCursorTests
         var rejection = Assert.Throws<ApiException>(() => ReadAll(cursor));
         Assert.Equal("Expired", rejection.Status.Reason);
         Assert.Equal("too old resource version: 2 (8)", rejection.Message);
+    }
+
+    [Fact]
+    public async Task A_CRD_change_that_a_snapshot_skipped_applies_to_later_watches()
+    {
+        var state = new StoreState();
+        var store = new LocalStore(state);
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
+        var (before, after) = (Sites("Cluster"), Sites("Namespaced"));
+        using var old = feeds.Open(Selection.Parse(before, null, null, null), 0);
+        // The feeds see none of these revisions.
+        for (var i = 1; i <= 3; i++) await PutAsync(new LocalStore(state), ConfigMap.Resource, $"m{i}");
+        await store.ProposeAsync(new Compact(new Revision(3)), CancellationToken.None);
+        await ProcessedAsync(feeds, 3);
+        Assert.Equal("Expired", Assert.Throws<ApiException>(() => ReadAll(old)).Status.Reason);
+
+        using var cursor = feeds.Open(Selection.Parse(after, "a", null, null), 3);
+        await PutAsync(store, after, "site");
+        await ProcessedAsync(feeds, 4);
+        Assert.Equal("site", Assert.Single(ReadAll(cursor)).Change.Name);
+
+        static ResourceDescriptor Sites(string scope) => CustomDefinition.Read(
+            new TestApi().Create(CustomResourceDefinition.Resource, JsonNode.Parse($$"""
+                {"metadata":{"name":"sites.example.test"},"spec":{"group":"example.test","scope":"{{scope}}",
+                "names":{"plural":"sites","kind":"Site"},"versions":[
+                {"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"} } }] } }
+                """)!.AsObject()))!.Stored;
+    }
+
+    [Fact]
+    public async Task A_cursor_that_reads_history_gives_up_its_thread_between_batches()
+    {
+        var store = new LocalStore();
+        for (var i = 1; i <= 5; i++) await PutAsync(store, Secret.Resource, $"s{i}");
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
+        using var cursor = feeds.Open(Everything, 0);
+        cursor.Read([], 2);
+        // On this scheduler, nothing that the call queues can run before the assertion.
+        await new TaskFactory(new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler).StartNew(
+            () =>
+            {
+                var waiting = cursor.WaitAsync().AsTask();
+                Assert.False(waiting.IsCompleted);
+                return waiting;
+            },
+            CancellationToken.None).Unwrap();
     }
 
     [Fact]
