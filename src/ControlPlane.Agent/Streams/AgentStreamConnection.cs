@@ -42,6 +42,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     private readonly CancellationToken _agentStopping;
     private readonly TaskSupervisor _tasks;
     private volatile Uri _address;
+    private volatile string? _advertised;
     private volatile Session? _session;
     private double _graceSeconds;
 
@@ -93,6 +94,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         if (message.Heard is { } ack) _settings.OnHeartbeatAck(ack);
         if (message.Settings is not { } settings) return;
         _graceSeconds = settings.NodeGraceSeconds;
+        _advertised = settings.Url;
         _onSettings(settings);
     }
 
@@ -169,7 +171,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     /// </summary>
     private async Task ServeSessionAsync(string key)
     {
-        var address = new UriBuilder(_address)
+        var address = new UriBuilder(_advertised is { } url ? StreamAddress(new(url)) : _address)
         {
             Path = PodSession.Path,
             Query = $"{PodSession.Key}={Uri.EscapeDataString(key)}",
@@ -212,12 +214,16 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 else if (message.Ping is true && _pong.IsCompleted) _pong = SendAsync(message, _ending.Token);
                 else if (message.OpenLog is { } log)
                 {
-                    Open(log.Id, "reading the log", open => logs.ServeAsync(
-                        log, (chunk, token) => SendChunkAsync(log.Id, chunk, token), open.Token));
+                    Open(log.Id, "reading the log", message.Window, open => logs.ServeAsync(log, async (chunk, token) =>
+                    {
+                        await open.AcquireCreditAsync(token);
+                        await SendChunkAsync(log.Id, chunk, token);
+                    }, open.Token));
                 }
+                else if (message.WindowUpdate is { } update) _requests.GetValueOrDefault(update.Id)?.AddCredits();
                 else if (message.ReadUsage is { } usage)
                 {
-                    Open(usage.Id, "reading metrics", open => SendUsageAsync(usage, open.Token));
+                    Open(usage.Id, "reading metrics", null, open => SendUsageAsync(usage, open.Token));
                 }
                 else if (message.DialSession is { } key) _ = Task.Run(() => serveSession(key), CancellationToken.None);
                 else if (message.Close is { } close && _requests.TryGetValue(close.Id, out var request)) request.Stop();
@@ -242,9 +248,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         /// <param name="serve">
         /// Sends the response data. Returns null on success, or the reason why nothing was sent.
         /// </param>
-        private void Open(int id, string operation, Func<Request, Task<AgentRefusal?>> serve)
+        private void Open(int id, string operation, int? window, Func<Request, Task<AgentRefusal?>> serve)
         {
-            var open = new Request(CancellationTokenSource.CreateLinkedTokenSource(_ending.Token));
+            var open = new Request(CancellationTokenSource.CreateLinkedTokenSource(_ending.Token), window);
             _requests[id] = open;
             open.Serving = ServeAsync(id, operation, serve, open);
         }
@@ -315,14 +321,23 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     }
 
     /// <summary>One request that is being served.</summary>
-    private sealed class Request(CancellationTokenSource cancel) : IDisposable
+    /// <param name="window">See <see cref="AgentStreamMessage.Window"/>. Null for no limit.</param>
+    private sealed class Request(CancellationTokenSource cancel, int? window) : IDisposable
     {
+        // Not disposed: it has no wait handle, and an update can arrive after the end.
+        private readonly SemaphoreSlim? _credits = window is { } count ? new(count) : null;
+        private readonly int _creditsPerUpdate = window / 2 ?? 0;
         private readonly Lock _gate = new();
         private bool _isDisposed;
 
         public CancellationToken Token { get; } = cancel.Token;
 
         public Task Serving { get; set; } = Task.CompletedTask;
+
+        public Task AcquireCreditAsync(CancellationToken cancellationToken) =>
+            _credits?.WaitAsync(cancellationToken) ?? Task.CompletedTask;
+
+        public void AddCredits() => _credits?.Release(_creditsPerUpdate);
 
         /// <summary>Cancels the request. Safe to call after it has completed.</summary>
         public void Stop()

@@ -42,6 +42,15 @@ public sealed record AgentStreamMessage
     /// <summary>A request from the server to start streaming a log.</summary>
     public LogRequest? OpenLog { get; init; }
 
+    /// <summary>
+    /// With <see cref="OpenLog"/>, the number of chunks that the agent may send at first. It may send half as many more
+    /// for each <see cref="WindowUpdate"/>. Agents of release 0.2 and earlier ignore both.
+    /// </summary>
+    public int? Window { get; init; }
+
+    /// <summary>Reports that a log's reader has consumed half of its <see cref="Window"/>.</summary>
+    public StreamReference? WindowUpdate { get; init; }
+
     /// <summary>A request from the server for a <see cref="UsageReport"/>.</summary>
     public UsageRequest? ReadUsage { get; init; }
 
@@ -74,6 +83,12 @@ public sealed record AgentSettings(double NodeGraceSeconds)
 {
     /// <summary>Whether the other servers can reach the agent through this one (ADR 4).</summary>
     public bool Relays { get; init; }
+
+    /// <summary>
+    /// This server's own URL, to which sessions connect, because a load balancer could select another server. Null if
+    /// it is the only one.
+    /// </summary>
+    public string? Url { get; init; }
 
     /// <summary>
     /// About how often the server sends a message on an agent's only stream, or 0 if it is the only server.

@@ -70,15 +70,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     /// <summary>Sends a message without waiting. It is dropped if the agent has stopped reading.</summary>
     public void Post(AgentStreamMessage message)
     {
-        if (Volatile.Read(ref _postCount) < PostCountMax) _ = PostAsync();
-
-        async Task PostAsync()
-        {
-            Interlocked.Increment(ref _postCount);
-            // A broken socket also fails the reading task.
-            await SendAsync(message, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Interlocked.Decrement(ref _postCount);
-        }
+        if (Volatile.Read(ref _postCount) < PostCountMax) _ = PostAsync(message);
     }
 
     /// <summary>Reads messages until the agent disconnects or the server stops.</summary>
@@ -115,10 +107,30 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     public async Task<AgentResponse> RequestAsync(AgentStreamMessage request, CancellationToken cancellationToken)
     {
         var id = Interlocked.Increment(ref _lastId);
-        var response = _responses[id] = new(() => CloseAsync(id));
-        await SendAsync(request.OpenLog is { } log ? new() { OpenLog = log with { Id = id } }
-            : new() { ReadUsage = request.ReadUsage! with { Id = id } }, cancellationToken);
-        return response;
+        var response = _responses[id] =
+            new(() => CloseAsync(id), () => _ = PostAsync(new() { WindowUpdate = new(id) }));
+        try
+        {
+            await SendAsync(request.OpenLog is { } log
+                ? new() { OpenLog = log with { Id = id }, Window = AgentResponse.Window }
+                : new() { ReadUsage = request.ReadUsage! with { Id = id } }, cancellationToken);
+            return response;
+        }
+        catch (OperationCanceledException)
+        {
+            // The request may still be sent, and its response has no reader.
+            _responses.TryRemove(id, out _);
+            Post(new() { Close = new(id) });
+            throw;
+        }
+    }
+
+    private async Task PostAsync(AgentStreamMessage message)
+    {
+        Interlocked.Increment(ref _postCount);
+        // A broken socket also fails the reading task.
+        await SendAsync(message, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Interlocked.Decrement(ref _postCount);
     }
 
     private async Task CloseAsync(int id)

@@ -135,13 +135,13 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
 
             return agents.Exists(one => one is { HasPing: true, PingResult: PingResult.Responded })
                 ? PingResult.Responded
-                : agents.TrueForAll(one => one.PingResult == PingResult.Pending) ? PingResult.Pending
+                : agents.TrueForAll(IsSilent) ? PingResult.Pending
                 : PingResult.Unknown;
         }
     }
 
     public IEnumerable<string> SilentNodes() => Read(() => _agents
-        .Where(one => one.Key.PingResult == PingResult.Pending).SelectMany(one => one.Value).Concat(_stalledAt.Keys)
+        .Where(one => IsSilent(one.Key)).SelectMany(one => one.Value).Concat(_stalledAt.Keys)
         .Where(node => ResultOf(node) == PingResult.Pending).Concat(_closedAt.Keys).ToList());
 
     /// <summary>Forgets the nodes that disconnected long ago.</summary>
@@ -186,6 +186,10 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
 
     private static TaskCompletionSource NewSource() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    // An agent that does not leave a silent server was lost with it, as when both run on one host.
+    private bool IsSilent(IAgent agent) =>
+        agent is RelayedAgent { StalledAt: { } since } ? IsMoveOverdue(since) : agent.PingResult == PingResult.Pending;
+
     private bool IsMoveOverdue(long stalledAt) =>
         time.GetElapsedTime(stalledAt).TotalSeconds > MoveIntervalsMax * Math.Max(1, Settings.KeepAliveSeconds);
 
@@ -201,7 +205,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
             if (_byNode[node].Count > 0) continue;
             _byNode.Remove(node);
             if (isDisconnected && agent.HasPing) _closedAt[node] = time.GetTimestamp();
-            else if (agent is RelayedAgent) _stalledAt[node] = time.GetTimestamp();
+            else if (agent is RelayedAgent relayed) _stalledAt[node] = relayed.StalledAt ?? time.GetTimestamp();
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
@@ -5,24 +6,37 @@ using ControlPlane.Api.Wire;
 namespace ControlPlane.ApiServer.Agents;
 
 /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>
-internal sealed class AgentResponse(Func<Task> close) : IAsyncDisposable
+/// <param name="updateWindow">Called whenever half of <see cref="Window"/> has been read.</param>
+internal sealed class AgentResponse(Func<Task> close, Action? updateWindow = null)
+    : ChannelReader<byte[]>, IAsyncDisposable
 {
-    // The chunks buffered for a slow log reader. Beyond that the whole stream blocks, which applies backpressure to the
-    // agent.
-    private const int ChunksMax = 256;
+    /// <summary>The chunks buffered for a slow reader. An agent that sends more blocks its whole stream.</summary>
+    public const int Window = 256;
 
     private readonly CancellationTokenSource _closed = new();
 
-    public Channel<byte[]> Chunks { get; } = Channel.CreateBounded<byte[]>(
-        new BoundedChannelOptions(ChunksMax) { SingleReader = true, SingleWriter = true });
+    private readonly Channel<byte[]> _chunks = Channel.CreateBounded<byte[]>(
+        new BoundedChannelOptions(Window) { SingleReader = true, SingleWriter = true });
+
+    private long _readCount;
+
+    public override bool TryRead([MaybeNullWhen(false)] out byte[] item)
+    {
+        if (!_chunks.Reader.TryRead(out item)) return false;
+        if (++_readCount % (Window / 2) == 0) updateWindow?.Invoke();
+        return true;
+    }
+
+    public override ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default) =>
+        _chunks.Reader.WaitToReadAsync(cancellationToken);
 
     public async ValueTask AddAsync(byte[] chunk, CancellationToken cancellationToken)
     {
-        if (Chunks.Writer.TryWrite(chunk)) return;
+        if (_chunks.Writer.TryWrite(chunk)) return;
         try
         {
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closed.Token);
-            await Chunks.Writer.WriteAsync(chunk, either.Token);
+            await _chunks.Writer.WriteAsync(chunk, either.Token);
         }
         catch (Exception exception) when (exception is ChannelClosedException
             || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
@@ -32,11 +46,11 @@ internal sealed class AgentResponse(Func<Task> close) : IAsyncDisposable
         }
     }
 
-    public void Complete(StreamEnd end) => Chunks.Writer.TryComplete(
+    public void Complete(StreamEnd end) => _chunks.Writer.TryComplete(
         end.Status is { } status ? new ApiException(new ApiStatus(status.Code, status.Reason, status.Message)) : null);
 
     /// <summary>Fails the reader, unless the response is complete.</summary>
-    public void Abort() => Chunks.Writer.TryComplete(new IOException("the agent's stream has ended"));
+    public void Abort() => _chunks.Writer.TryComplete(new IOException("the agent's stream has ended"));
 
     public async ValueTask DisposeAsync()
     {

@@ -24,12 +24,17 @@ internal sealed class RelayedAgent(
 
     public bool HasPing => true;
 
-    public PingResult PingResult =>
+    public PingResult PingResult => StalledAt is null ? _result : PingResult.Unknown;
+
+    /// <summary>The timestamp since which the other server has been silent, or null if it confirms pings.</summary>
+    public long? StalledAt =>
         Volatile.Read(ref _pingedAt) is not 0 and var since && time.GetElapsedTime(since) > ConfirmationTimeout
-            ? PingResult.Unknown : _result;
+            ? since : null;
 
     public void Ping()
     {
+        // The response to an earlier ping must not clear a suspect.
+        if (_result == PingResult.Responded) _result = PingResult.Unknown;
         Interlocked.CompareExchange(ref _pingedAt, time.GetTimestamp(), 0);
         link.Post(new(id) { Ping = true });
     }

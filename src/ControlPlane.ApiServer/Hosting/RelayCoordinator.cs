@@ -56,13 +56,14 @@ internal sealed class RelayCoordinator(
     {
         var (isAlone, hasLeader) = (context.Store.Members.Count <= 1, context.Store.Leadership.Leader is not null);
         var canRelay = !isAlone && tls is not null && context.Versions.Floor >= RelayLevel;
-        var others = canRelay ? ListOthers() : [];
-        await SubscribeAsync(
-            others.ConvertAll(one => new RelayPeer(one.Member, new UriBuilder("https", one.Host, one.Port).Uri)));
+        var self = context.Store.Leadership.Self.ToString();
+        var listed = canRelay ? ListServers() : [];
+        var others = listed.FindAll(one => one.Member != self);
+        await SubscribeAsync(others.ConvertAll(one => new RelayPeer(one.Member, UrlOf(one))));
 
-        // Without a leader, nothing marks a dead server as not ready.
-        var missing = others.Find(one => hasLeader && one.IsReady && !connections.HasSubscriber(one.Member));
-        if (missing is null) _subscribedAt = context.Time.GetTimestamp();
+        // Without a leader, nothing marks a dead server as not ready. An election does not undo a fallback, though.
+        var missing = others.Find(one => one.IsReady && !connections.HasSubscriber(one.Member));
+        if (missing is null || (!hasLeader && connections.Settings.Relays)) _subscribedAt = context.Time.GetTimestamp();
 
         // In a large cluster a subscriber can wait behind the agents' handshakes, which more streams would multiply.
         var timeout = SubscriberTimeout * Math.Max(1, connections.Settings.KeepAliveSeconds);
@@ -79,6 +80,7 @@ internal sealed class RelayCoordinator(
             NodeGraceSeconds = _subscriptions.Select(one => one.GraceSeconds).Append(connections.GraceSeconds).Min(),
             Relays = isAlone || !isReady || (canRelay && !isBlocked),
             KeepAliveSeconds = isAlone ? 0 : KeepAliveSeconds(),
+            Url = listed.Find(one => one.Member == self) is { } own ? UrlOf(own).AbsoluteUri : null,
         };
         connections.Expire();
 
@@ -89,12 +91,13 @@ internal sealed class RelayCoordinator(
         Rebalance(local.FindAll(agent => agent.IsOnlyStream));
     }
 
-    private List<ListedServer> ListOthers()
+    private static Uri UrlOf(ListedServer server) => new UriBuilder("https", server.Host, server.Port).Uri;
+
+    private List<ListedServer> ListServers()
     {
-        var (key, self) = (EndpointPublisher.Key, context.Store.Leadership.Self.ToString());
+        var key = EndpointPublisher.Key;
         return context.Store.Latest.Find(key.Resource, key.Namespace, key.Name) is not { } record ? []
-            : [.. ServerAddresses.Read(StoredObjects.ToDocument(record))
-                .Where(one => one.Member != "" && one.Member != self)];
+            : [.. ServerAddresses.Read(StoredObjects.ToDocument(record)).Where(one => one.Member != "")];
     }
 
     private async Task SubscribeAsync(List<RelayPeer> peers)

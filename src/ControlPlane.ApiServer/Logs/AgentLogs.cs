@@ -44,7 +44,7 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
     {
         var key = new ResourceKey(Pod.Resource, query.Namespace, query.Pod);
         await using var log = await OpenAsync(key, query.Container, RequestOf, cancellationToken);
-        await foreach (var chunk in log.Chunks.Reader.ReadAllAsync(cancellationToken)) yield return chunk;
+        await foreach (var chunk in log.ReadAllAsync(cancellationToken)) yield return chunk;
 
         LogRequest RequestOf(JsonObject pod, string container) => new()
         {

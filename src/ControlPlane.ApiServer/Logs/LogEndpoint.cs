@@ -24,9 +24,8 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
         var isFollowed = request.Flag("follow");
         var protocol = http.WebSockets.IsWebSocketRequest
             ? WebSocketBody.ChooseProtocol(http, ["binary.k8s.io", Base64Protocol]) : null;
-        await using var log = await logs.OpenAsync(key, request.Text("container"),
+        await using var chunks = await logs.OpenAsync(key, request.Text("container"),
             (pod, container) => RequestOf(request, pod, key, container), cancellationToken);
-        var chunks = log.Chunks.Reader;
         // The first chunk or error determines the status code. When following, wait only briefly, so that an empty log
         // does not delay the headers.
         var more = chunks.WaitToReadAsync(cancellationToken).AsTask();

@@ -79,7 +79,7 @@ internal sealed class RelayEndpoint(
             var end = new StreamEnd(0, null);
             try
             {
-                await foreach (var chunk in response.Chunks.Reader.ReadAllAsync(token))
+                await foreach (var chunk in response.ReadAllAsync(token))
                 {
                     await peer.SendAsync(chunk, WebSocketMessageType.Binary, token, token);
                 }

@@ -82,7 +82,7 @@ internal sealed class UsageMetrics
         {
             await using var response = await agent.RequestAsync(new() { ReadUsage = request }, cancellationToken);
             using var bytes = new MemoryStream();
-            await foreach (var chunk in response.Chunks.Reader.ReadAllAsync(cancellationToken)) bytes.Write(chunk);
+            await foreach (var chunk in response.ReadAllAsync(cancellationToken)) bytes.Write(chunk);
             return JsonSerializer.Deserialize(bytes.ToArray(), UsageReportJson.Default.UsageReport);
         }
         catch (Exception exception) when (exception is OperationCanceledException or IOException or ApiException

@@ -23,6 +23,9 @@ internal sealed class FakeStreams : IDisposable
     /// <summary>The number of times that the agent has connected.</summary>
     public int DialCount { get; private set; }
 
+    /// <summary>The address that the agent has dialed last.</summary>
+    public Uri? LastAddress { get; private set; }
+
     /// <summary>Configures the agent to connect here.</summary>
     public AgentOptions Attach(AgentOptions options) =>
         options with { Servers = [new("http://server.invalid:1")], ConnectStreamAsync = ConnectAsync };
@@ -127,6 +130,7 @@ internal sealed class FakeStreams : IDisposable
         lock (_gate)
         {
             DialCount++;
+            LastAddress = address;
             _sockets.Enqueue(
                 WebSocket.CreateFromStream(server.GetStream(), new WebSocketCreationOptions { IsServer = true }));
         }

@@ -26,6 +26,42 @@ public sealed class StreamTests
     }
 
     [Fact]
+    public async Task A_log_that_has_used_its_window_waits_for_an_update_and_blocks_no_other()
+    {
+        using var streams = new FakeStreams();
+        await using var agent = new TestAgent(change: streams.Attach);
+        await agent.Host.StartAsync(default);
+        agent.Api.AddPod("a", Sh("seq 50000"));
+        await agent.UntilAsync("a", "Succeeded");
+        using var stream = await streams.NextAsync();
+        Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Hello);
+        await FakeStreams.SendAsync(stream, new() { OpenLog = Request(agent, "a"), Window = 2 });
+        Assert.Null((await FakeStreams.ReceiveAsync(stream)).Message);
+        for (var id = 2; id < 4; id++)
+        {
+            Assert.Null((await FakeStreams.ReceiveAsync(stream)).Message);
+            var other = await FakeStreams.ReadLogAsync(stream, Request(agent, "a") with { Id = id, TailLines = 1 });
+            Assert.Equal("50000\n", other.Text);
+            await FakeStreams.SendAsync(stream, new() { WindowUpdate = new(1) });
+        }
+    }
+
+    [Theory]
+    [InlineData(null, "server.invalid:1")]
+    [InlineData("https://backend.invalid:2/", "backend.invalid:2")]
+    public async Task A_session_bypasses_a_load_balancer_if_the_server_announces_its_URL(string? url, string dialed)
+    {
+        using var streams = new FakeStreams();
+        await using var agent = new TestAgent(change: streams.Attach);
+        await agent.Host.StartAsync(default);
+        using var stream = await streams.NextAsync();
+        await FakeStreams.SendAsync(stream, new() { Settings = new(40) { Url = url } });
+        await FakeStreams.SendAsync(stream, new() { DialSession = "k" });
+        using var session = await streams.NextAsync();
+        Assert.Equal((dialed, PodSession.Path), (streams.LastAddress!.Authority, streams.LastAddress.AbsolutePath));
+    }
+
+    [Fact]
     public async Task A_long_node_list_is_split_into_messages_within_the_server_limit()
     {
         const int NodeCount = 10_000;

@@ -46,6 +46,36 @@ public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerF
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void An_agent_that_does_not_leave_its_silent_server_is_silent_too(bool hasLinkTimedOut)
+    {
+        var time = new FakeTimeProvider();
+        var connections = new AgentConnections(time, TimeSpan.FromSeconds(40));
+        RelayedAgent[] stalled = [Connect("lost"), Connect("moved")];
+        stalled[0].OnResult(PingResult.Responded);
+        connections.Ping(null);
+        Assert.Equal(PingResult.Unknown, connections.ResultOf("lost"));
+        time.Advance(TimeSpan.FromSeconds(9));
+        foreach (var agent in hasLinkTimedOut ? stalled : []) connections.Remove(agent, isDisconnected: false);
+        Assert.Empty(connections.SilentNodes());
+
+        Connect("moved");
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.Equal(["lost"], connections.SilentNodes());
+        Assert.Equal(PingResult.Pending, connections.ResultOf("lost"));
+        Connect("lost");
+        Assert.Empty(connections.SilentNodes());
+
+        RelayedAgent Connect(string node)
+        {
+            RelayedAgent agent = new(1, new(null!, time), null!, time, default) { ConnectedAt = time.GetTimestamp() };
+            connections.Register(agent, [node]);
+            return agent;
+        }
+    }
+
     [Fact]
     public async Task A_node_is_not_silent_after_its_agent_is_rolled_back_to_a_release_without_pings()
     {

@@ -48,6 +48,24 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
     }
 
     [Fact]
+    public async Task The_window_of_a_log_is_updated_each_time_half_of_it_is_read()
+    {
+        var @namespace = await RunningPodAsync("sim-00001");
+        await using var agent = await FakeAgent.ConnectAsync(server, "sim-00001");
+        var reading = server.Admin.GetStringAsync($"/api/v1/namespaces/{@namespace}/pods/p/log");
+        var request = await agent.NextAsync();
+        var (id, half) = (request.OpenLog!.Id, request.Window!.Value / 2);
+        for (var count = 1; count <= 3 * half; count++)
+        {
+            await agent.SendAsync(id, "x");
+            if (count % half == 0) Assert.Equal(id, (await agent.NextAsync()).WindowUpdate?.Id);
+        }
+
+        await agent.EndAsync(id, null);
+        Assert.Equal(3 * half, (await reading).Length);
+    }
+
+    [Fact]
     public async Task An_error_from_the_agent_is_returned_to_the_client()
     {
         var @namespace = await RunningPodAsync("sim-00003");
