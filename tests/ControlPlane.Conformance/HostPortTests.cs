@@ -3,6 +3,8 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
+/// <summary>Every cluster allocates the same host ports first, so the tests that use them share a collection.</summary>
+[Collection(nameof(HostPortTests))]
 public sealed class HostPortTests
 {
     [SlowFact(budgetSeconds: 300)]

@@ -7,6 +7,7 @@ using ControlPlane.Harness;
 namespace ControlPlane.Conformance;
 
 /// <summary>The proxy's real DaemonSet in <c>controlplane dev</c>.</summary>
+[Collection(nameof(HostPortTests))]
 public sealed class IngressRestartTests(ITestOutputHelper output)
 {
     private const string Proxy = "-n kube-system daemonset/controlplane-ingress";

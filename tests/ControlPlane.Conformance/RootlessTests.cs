@@ -7,6 +7,7 @@ namespace ControlPlane.Conformance;
 
 /// <summary>A new user's first steps without root. When the tests run as root, all commands run as UID 65534.
 /// </summary>
+[Collection(nameof(HostPortTests))]
 public sealed class RootlessTests : IAsyncLifetime
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);

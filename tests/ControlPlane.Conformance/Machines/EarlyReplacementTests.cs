@@ -29,10 +29,17 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
             await pool.SetLinkAsync(lost, isUp: false);
             var clock = Stopwatch.StartNew();
             var pods = await UntilAsync("web", all => all.Count(pod => IsReady(pod) && NodeOf(pod) == other) == 2);
+            output.WriteLine($"all replicas were ready after {clock.Elapsed.TotalSeconds:0.0} s");
+            var request = $"curl -s -m 5 --noproxy '*' {service.Text("spec", "clusterIP")}";
+            if (originals.TrueForAll(pod => NodeOf(pod) == lost))
+            {
+                // The Service has no endpoint until the node learns of a replacement, which counts toward the limit.
+                await pool.OnAsync(other, $"timeout 30 sh -c \"until {request}; do sleep 0.1; done\" || true");
+                output.WriteLine($"the Service responded after {clock.Elapsed.TotalSeconds:0.0} s");
+            }
+
             var elapsed = clock.Elapsed.TotalSeconds;
-            var responses = await pool.OnAsync(other, "for i in $(seq 20); do "
-                + $"curl -s -m 5 --noproxy '*' {service.Text("spec", "clusterIP")} || break; done");
-            output.WriteLine($"all replicas were ready after {elapsed:0.0} s");
+            var responses = await pool.OnAsync(other, $"for i in $(seq 20); do {request} || break; done");
             Assert.InRange(elapsed, 3, 15);
             Assert.Equal(string.Concat(Enumerable.Repeat("version 1\n", 20)).Trim(), responses.Trim());
             Assert.Subset(NamesOf(pods), NamesOf(originals));
