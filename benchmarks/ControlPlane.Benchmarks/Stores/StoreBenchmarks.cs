@@ -77,7 +77,7 @@ public class StoreBenchmarks
     [Benchmark]
     public long Count() => _state.View.Count(_keys[KeyCount / 3], _keys[KeyCount / 2]);
 
-    /// <summary>Reads a historical revision, which replays up to 256 changes on the nearest retained tree.</summary>
+    /// <summary>Reads a historical revision, which undoes up to 256 changes on the next retained tree.</summary>
     [Benchmark]
     public ulong ReadAt() => _state.View.At(new Revision(_state.View.Revision.Value - 1000))!.StateHash;
 
