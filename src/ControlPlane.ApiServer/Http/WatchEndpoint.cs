@@ -54,15 +54,14 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
         var snapshot = start.NeedsSnapshot
             ? await pipeline.ListAsync(new ListRequest(selection, start.Freshness), ending.Token)
             : null;
-        if (snapshot is null && revision > 0 && http.Caller().IsIn(Caller.Nodes))
-        {
-            revision = await _lastChanges.SkipAsync(selection, revision.Value, ending.Token);
-        }
-
         using var cursor = await pipeline.WatchAsync(
             selection, snapshot?.Revision ?? revision
                 ?? (await pipeline.Context.Store.ReadAsync(ending.Token)).Revision.Value, ending.Token,
             isConverted: true);
+        if (cursor.NeedsHistory && http.Caller().IsIn(Caller.Nodes))
+        {
+            cursor.SkipTo(await _lastChanges.SkipAsync(selection, cursor.Revision, ending.Token));
+        }
 
         if (http.WebSockets.IsWebSocketRequest)
         {

@@ -11,8 +11,8 @@ namespace ControlPlane.ApiServer.Watches;
 
 /// <summary>
 /// The last change of each resource, of each node's pods, and of each ConfigMap and Secret, in a range of revisions.
-/// All agents of a lost server resume their watches at once, and most have missed nothing, so they share one scan of
-/// the store's history. Thread-safe.
+/// After a restart, all agents resume their watches from before the feeds' start. Most have missed nothing, so they
+/// share one scan of the store's history. Thread-safe.
 /// </summary>
 internal sealed class LastChanges(IReplicatedStore store, StoredValueValidator values)
 {

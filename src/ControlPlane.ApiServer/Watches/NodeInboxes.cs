@@ -9,16 +9,22 @@ internal sealed class NodeInboxes(long revision)
     // Several changes of every pod on a full node. A cursor that is further behind reads the store's history.
     private const int SizeBytesMax = 4 << 20;
 
+    // Pods can name nodes that do not exist, and deleted nodes stay too. Beyond this, all are forgotten.
+    private const int NodeCountMax = 1 << 15;
+
     private readonly Lock _lock = new();
     private readonly Dictionary<string, List<Inbox>> _byNode = [];
-    private long _revision = revision;
+
+    // Each node's last change above _trackedAfter. An agent that arrives from another server has usually seen it.
+    private readonly Dictionary<string, long> _changedAt = [];
+    private long _trackedAfter = revision;
 
     public Inbox Open(string node, Action wake)
     {
         lock (_lock)
         {
             if (!_byNode.TryGetValue(node, out var inboxes)) _byNode[node] = inboxes = [];
-            inboxes.Add(new(node, wake) { Floor = _revision });
+            inboxes.Add(new(node, wake) { Floor = _changedAt.GetValueOrDefault(node, _trackedAfter) });
             return inboxes[^1];
         }
     }
@@ -39,9 +45,7 @@ internal sealed class NodeInboxes(long revision)
     {
         lock (_lock)
         {
-            _revision = changes[^1].Revision;
-            if (_byNode.Count == 0) return;
-            foreach (var change in changes)
+            foreach (var change in _byNode.Count == 0 ? [] : changes)
             {
                 var node = change.IsDeletion ? "" : change.SelectableCurrent.NodeName;
                 Deliver(node, change);
@@ -50,6 +54,8 @@ internal sealed class NodeInboxes(long revision)
                     Deliver(change.SelectablePrevious.NodeName, change);
                 }
             }
+
+            if (_byNode.Count == 0 || _changedAt.Count > NodeCountMax) Forget(changes[^1].Revision);
         }
     }
 
@@ -58,7 +64,7 @@ internal sealed class NodeInboxes(long revision)
     {
         lock (_lock)
         {
-            _revision = missed;
+            Forget(missed);
             foreach (var inbox in _byNode.Values.SelectMany(inboxes => inboxes))
             {
                 inbox.Drain(missed);
@@ -73,8 +79,15 @@ internal sealed class NodeInboxes(long revision)
         lock (_lock) return after < inbox.Floor ? null : inbox.Drain(inbox.Floor);
     }
 
+    private void Forget(long through)
+    {
+        _changedAt.Clear();
+        _trackedAfter = through;
+    }
+
     private void Deliver(string node, ObjectChange change)
     {
+        _changedAt[node] = change.Revision;
         if (!_byNode.TryGetValue(node, out var inboxes)) return;
         foreach (var inbox in inboxes)
         {

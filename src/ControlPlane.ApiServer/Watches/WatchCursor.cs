@@ -49,6 +49,12 @@ internal sealed class WatchCursor : IDisposable
     /// </summary>
     public bool HasEnded { get; private set; }
 
+    /// <summary>Whether the next read would go to the store's history, because the feed starts later.</summary>
+    public bool NeedsHistory => _after < Math.Min(_feed.FloorRevision, _inbox?.Floor ?? long.MaxValue);
+
+    /// <summary>Before the first read, skips revisions in which the selection is known to have no changes.</summary>
+    public void SkipTo(long revision) => _after = revision;
+
     /// <summary>
     /// Appends about <paramref name="countMax"/> new changes to <paramref name="changes"/>, in complete revisions.
     /// Never blocks.

@@ -63,6 +63,30 @@ public sealed class AgentWatchTests : IAsyncLifetime
                 .Select(pod => pod.ResourceVersion);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_agent_from_another_server_needs_history_only_if_it_may_have_missed_a_pod(bool hasAgents)
+    {
+        await using var feeds = new WatchFeeds(_server.Store, new(NullLogger.Instance));
+        using var other = Open(hasAgents ? "spec.nodeName=n2" : null, Revision);
+        await WriteAsync(Pod.Resource, "own", "", """ "spec":{"nodeName":"n1"} """);
+        var own = Revision;
+        // More than the feed's ring holds.
+        await Parallel.ForAsync(0, 4200, new ParallelOptions { MaxDegreeOfParallelism = 100 },
+            (n, _) => new(WriteAsync(Pod.Resource, $"p{n}", "", """ "spec":{"nodeName":"n3"} """)));
+        while (feeds.Processed < Revision) await Task.Run(static () => { }, _timeout.Token);
+
+        using WatchCursor current = Open("spec.nodeName=n1", own), behind = Open("spec.nodeName=n1", own - 1);
+
+        Assert.Equal((!hasAgents, true), (current.NeedsHistory, behind.NeedsHistory));
+        Assert.Empty(await ReadAsync(current));
+        Assert.Equal([(WatchEventType.Added, own)], await ReadAsync(behind));
+
+        WatchCursor Open(string? fields, long after) =>
+            feeds.Open(Selection.Parse(Pod.Resource, null, null, fields), after);
+    }
+
     [Fact]
     public async Task A_watch_gets_a_match_that_follows_many_other_changes()
     {
