@@ -23,7 +23,7 @@ internal static class LegacyEndpoints
     /// <summary>Plans the writes that bring the Endpoints object in line with the backends.</summary>
     public static void Sync(Plan plan, World world, Service service, IReadOnlyList<Backend> backends)
     {
-        var wanted = SerializeSubsets(new Endpoints { Subsets = SubsetsOf(service, backends) });
+        var wanted = SubsetsOf(service, backends);
         var labels = ServiceMetadata.LabelsOf(service);
         if (world.Get<Endpoints>(service.Metadata.Namespace, service.Metadata.Name) is not { } present)
         {
@@ -32,13 +32,13 @@ internal static class LegacyEndpoints
                 ["apiVersion"] = Endpoints.Resource.Kind.ApiVersion,
                 ["kind"] = Endpoints.Resource.Kind.Kind,
                 ["metadata"] = ServiceMetadata.For(service, service.Metadata.Name, labels),
-                ["subsets"] = wanted,
+                ["subsets"] = ToJson(wanted),
             });
             return;
         }
 
         var patch = new JsonObject();
-        if (!JsonNode.DeepEquals(SerializeSubsets(present), wanted)) patch["subsets"] = wanted;
+        if (!wanted.SequenceEqual(present.Subsets, AreEqual)) patch["subsets"] = ToJson(wanted);
         if (ServiceMetadata.Difference(present.Metadata.Labels, labels) is { } metadata) patch["metadata"] = metadata;
         if (patch.Count > 0) plan.Patch(present, patch);
     }
@@ -80,6 +80,10 @@ internal static class LegacyEndpoints
         });
     }
 
-    private static JsonArray SerializeSubsets(Endpoints endpoints) =>
-        JsonSerializer.SerializeToNode(endpoints, Endpoints.TypeInfo)?["subsets"]?.DeepClone() as JsonArray ?? [];
+    private static bool AreEqual(EndpointSubset one, EndpointSubset other) => one.Ports.SequenceEqual(other.Ports)
+        && one.Addresses.SequenceEqual(other.Addresses) && one.NotReadyAddresses.SequenceEqual(other.NotReadyAddresses);
+
+    private static JsonArray ToJson(ImmutableArray<EndpointSubset> subsets) =>
+        JsonSerializer.SerializeToNode(new() { Subsets = subsets }, Endpoints.TypeInfo)?["subsets"]?.DeepClone()
+            as JsonArray ?? [];
 }

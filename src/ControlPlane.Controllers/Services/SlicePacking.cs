@@ -122,7 +122,7 @@ internal static class SlicePacking
             ["metadata"] = ServiceMetadata.For(service, name, LabelsOf(service)),
             ["addressType"] = service.Spec.IpFamilies is ["IPv6", ..] ? "IPv6" : "IPv4",
         };
-        foreach (var (field, value) in ContentOf(draft.Endpoints, draft.Ports)) document[field] = value?.DeepClone();
+        (document["endpoints"], document["ports"]) = (ToJson([.. draft.Endpoints]), ToJson(draft.Ports));
         return document;
     }
 
@@ -130,12 +130,9 @@ internal static class SlicePacking
     private static JsonObject? Difference(Service service, EndpointSlice slice, Draft draft)
     {
         var patch = new JsonObject();
-        var before = ContentOf(slice.Endpoints, slice.Ports);
-        foreach (var (field, value) in ContentOf(draft.Endpoints, draft.Ports))
-        {
-            if (!JsonNode.DeepEquals(value, before[field])) patch[field] = value?.DeepClone();
-        }
-
+        ImmutableArray<SliceEndpoint> endpoints = [.. draft.Endpoints];
+        if (!endpoints.SequenceEqual(slice.Endpoints, AreEqual)) patch["endpoints"] = ToJson(endpoints);
+        if (!draft.Ports.SequenceEqual(slice.Ports)) patch["ports"] = ToJson(draft.Ports);
         if (ServiceMetadata.Difference(slice.Metadata.Labels, LabelsOf(service)) is { } metadata)
         {
             patch["metadata"] = metadata;
@@ -144,16 +141,12 @@ internal static class SlicePacking
         return patch.Count == 0 ? null : patch;
     }
 
-    private static JsonObject ContentOf(IEnumerable<SliceEndpoint> endpoints, ImmutableArray<EndpointPort> ports)
-    {
-        var typed = JsonSerializer.SerializeToNode(
-            new EndpointSlice { Endpoints = [.. endpoints], Ports = ports }, EndpointSlice.TypeInfo)!;
-        return new()
-        {
-            ["endpoints"] = typed["endpoints"]?.DeepClone() ?? new JsonArray(),
-            ["ports"] = typed["ports"]?.DeepClone() ?? new JsonArray(),
-        };
-    }
+    // A record compares its arrays by reference.
+    private static bool AreEqual(SliceEndpoint one, SliceEndpoint other) =>
+        one.Addresses.SequenceEqual(other.Addresses) && one with { Addresses = other.Addresses } == other;
+
+    private static JsonNode? ToJson<T>(ImmutableArray<T> items) =>
+        JsonSerializer.SerializeToNode(items, EndpointSlice.TypeInfo.Options.GetTypeInfo(typeof(ImmutableArray<T>)));
 
     private static JsonObject LabelsOf(Service service)
     {

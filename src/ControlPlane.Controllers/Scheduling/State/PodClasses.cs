@@ -28,6 +28,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
 
     // Interns constraints, because the scheduler caches its evaluations by reference.
     private readonly Dictionary<string, PlacementConstraints> _constraints = [];
+    private readonly WeakReference<PodSpec?> _lastSpec = new(null);
     private int _specCount;
     private long _keyChars;
 
@@ -114,6 +115,10 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     private SpecDemand Read(PodSpec spec)
     {
         if (_specs.TryGetValue(spec, out var known)) return known;
+        // Bound siblings differ only in their node, and a new leader reads them in a row.
+        if (_lastSpec.TryGetTarget(out var last) && last with { NodeName = spec.NodeName } == spec
+            && _specs.TryGetValue(last, out known)) return known;
+        _lastSpec.SetTarget(spec);
         if (++_specCount % SpecCountMax == 0) _specs.Clear();
         var demand = PodDemand.Of(spec);
         var key = KeyOf(spec);
