@@ -38,8 +38,8 @@ internal static class IngressScenario
             await UntilAsync(connection, "/apis/networking.k8s.io/v1/ingresses", 1,
                 one => one.Count("status", "loadBalancer", "ingress") > 0);
             var slices = await UntilAsync(connection, "/apis/discovery.k8s.io/v1/endpointslices", pods.Length,
-                one => one.Items("endpoints")
-                    .Any(pod => pod.Has("targetRef") && pod.Flag("conditions", "ready") == true));
+                one => one.Text("metadata", "labels", "kubernetes.io/service-name") == "web"
+                    && one.Items("endpoints").Any(pod => pod.Flag("conditions", "ready") == true));
             var host = slices[0].Items("endpoints").First().Texts("addresses")[0];
             await File.WriteAllTextAsync(scratch["nginx.conf"], ProxyConfiguration(nginx, host, pods));
             await using var proxy =
