@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json.Nodes;
 using ControlPlane.Conformance.Etcd;
 using ControlPlane.Harness;
 
@@ -19,6 +20,37 @@ public sealed class StoreFlagTests
             BinaryProcess.BinaryPath, scratch.DirectoryPath, null, $"server --name s --data s {flags}".Split(' '));
         Assert.Equal(2, rejected.ExitCode);
         Assert.Contains(message, rejected.Error);
+    }
+
+    [SlowFact(budgetSeconds: 120)]
+    public async Task Old_revisions_move_to_an_encrypted_file_and_stay_readable()
+    {
+        using var scratch = new Scratch();
+        await using var servers = await ServerGroup.StartAsync(scratch, 1, onEtcd: false);
+        var etcdctl = Etcdctl.Find(servers.EtcdEndpoint(0), scratch);
+        var written = new List<(string Revision, string Value)>();
+        foreach (var value in Enumerable.Range(0, 40).Select(number => $"{number}{new string('x', 125_000)}"))
+        {
+            var response = JsonNode.Parse(await etcdctl.OkAsync(["put", "a", value, "-w", "json"]))!;
+            written.Add(($"{response["header"]!["revision"]}", value));
+        }
+
+        await Eventually.BecomesAsync(async () => (await ReadArchiveAsync()).Length, length => length > 2 << 20,
+            TimeSpan.FromSeconds(30));
+
+        Assert.Equal(-1, (await ReadArchiveAsync()).AsSpan().IndexOf("xxxxxxxxxxxxxxxx"u8));
+        foreach (var (revision, value) in written)
+        {
+            Assert.Equal(value, (await etcdctl.OkAsync("get", "a", "--rev", revision, "--print-value-only")).Trim());
+        }
+
+        // The file is unlinked and locked, so only a copy through the server's descriptor can be read.
+        async Task<byte[]> ReadArchiveAsync()
+        {
+            await BinaryProcess.RunAsync("find", scratch.DirectoryPath, null,
+                $"/proc/{servers.Server(0).Id}/fd -lname *history.scratch* -exec cp {{}} copy ;".Split(' '));
+            return File.Exists(scratch["copy"]) ? await File.ReadAllBytesAsync(scratch["copy"]) : [];
+        }
     }
 
     [SlowFact(budgetSeconds: 300)]
