@@ -14,12 +14,11 @@ public sealed class HandshakeQueueTests
         using var busy = new ManualResetEventSlim();
         var connections = Enumerable.Range(0, 4).Select(_ => new PipeConnection()).ToList();
         foreach (var connection in connections) await connection.SendAsync();
-        var serving = connections.Select((connection, number) => queue.InvokeAsync(connection, async started =>
-        {
-            Assert.True(busy.Wait(ServerFixture.Deadline));
-            order.Add(number);
-            Assert.Equal(5, (await started.Transport.Input.ReadAsync()).Buffer.Length);
-        })).ToList();
+        var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        // The first handshake blocks, and can start on its caller's thread.
+        var first = Task.Run(() => ServeAsync(0));
+        await entered.Task.WaitAsync(ServerFixture.Deadline);
+        Task[] serving = [first, ServeAsync(1), ServeAsync(2), ServeAsync(3)];
 
         connections[2].Abort();
         await serving[2].WaitAsync(ServerFixture.Deadline);
@@ -27,6 +26,14 @@ public sealed class HandshakeQueueTests
         await Task.WhenAll(serving).WaitAsync(ServerFixture.Deadline);
 
         Assert.Equal([0, 3, 1], order);
+
+        Task ServeAsync(int number) => queue.InvokeAsync(connections[number], async started =>
+        {
+            entered.TrySetResult();
+            Assert.True(busy.Wait(ServerFixture.Deadline));
+            order.Add(number);
+            Assert.Equal(5, (await started.Transport.Input.ReadAsync()).Buffer.Length);
+        });
     }
 
     [Theory]
