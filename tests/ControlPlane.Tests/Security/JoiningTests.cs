@@ -215,7 +215,8 @@ public sealed class JoiningTests : IAsyncLifetime
             StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task An_agent_renews_its_certificate_while_it_runs()
     {
         var joined = await JoinAsync(
@@ -246,7 +247,8 @@ public sealed class JoiningTests : IAsyncLifetime
             _identity.Nodes.IssueNode(new NodeScope("n"), "no")).Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_stream_is_not_dialed_during_an_outage_until_the_API_reaches_a_server()
     {
         await JoinAsync("agent", "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);

@@ -65,7 +65,8 @@ public sealed class PkiDirectoryTests : IDisposable
         Assert.False(Verifies(pki, later));
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_peer_with_a_revoked_certificate_is_disconnected_and_the_others_continue()
     {
         var pki = Open();

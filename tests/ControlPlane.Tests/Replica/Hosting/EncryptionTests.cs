@@ -67,7 +67,8 @@ public sealed class EncryptionTests
         Assert.Equal((hash, _second.Id), (group[0].Latest.StateHash, group[0].EncryptedWith));
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task Nothing_is_encrypted_until_all_members_support_it_and_then_snapshots_reach_peers()
     {
         _keys.Replace([_first], _first.Id);

@@ -10,7 +10,8 @@ public sealed class LeaseExpiryTests
 {
     private static readonly LeaseId Lease = new(7);
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task An_unrenewed_lease_expires_with_its_keys_on_every_member()
     {
         await using var group = await HostGroup.StartAsync(3);

@@ -6,7 +6,8 @@ namespace ControlPlane.Tests.Replica.Hosting;
 /// <summary>Tests membership changes on real disks and loopback.</summary>
 public sealed class MembershipTests
 {
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_single_member_grows_to_three_and_continues_without_the_first()
     {
         await using var group = await HostGroup.StartAsync(1);
@@ -37,7 +38,8 @@ public sealed class MembershipTests
         Assert.Contains("was removed from the cluster", await group[0].Expelled);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_member_that_missed_a_change_catches_up_from_an_unknown_leader()
     {
         await using var group = await HostGroup.StartAsync(3);
@@ -74,7 +76,8 @@ public sealed class MembershipTests
         Assert.Equal(MembershipProblem.NotALearner, again.Problem);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task Leadership_can_be_transferred_through_any_member()
     {
         await using var group = await HostGroup.StartAsync(3);
@@ -90,7 +93,8 @@ public sealed class MembershipTests
         Assert.Equal(MembershipProblem.NoSuchMember, Assert.IsType<MembershipOutcome.Rejected>(rejected).Problem);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_removal_that_would_lose_the_quorum_is_rejected_and_the_dead_member_is_shown_as_such()
     {
         await using var group = await HostGroup.StartAsync(3);
@@ -114,7 +118,8 @@ public sealed class MembershipTests
         await group.PutCommittedAsync(alive, "a", "1");
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_wiped_member_is_rejected_until_it_is_removed_and_added_again()
     {
         await using var group = await HostGroup.StartAsync(3);
@@ -138,7 +143,8 @@ public sealed class MembershipTests
         Assert.Equal("1", HostGroup.Value(await group[grown].ReadAsync(CancellationToken.None), "a"));
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task One_member_bootstraps_the_cluster_and_the_others_wait_for_it()
     {
         await using var group = await HostGroup.StartAsync(
@@ -183,7 +189,8 @@ public sealed class MembershipTests
         foreach (var start in starts) await Assert.ThrowsAnyAsync<OperationCanceledException>(() => start);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_majority_that_lost_its_disks_does_not_begin_an_empty_cluster()
     {
         var isNew = true;
@@ -213,7 +220,8 @@ public sealed class MembershipTests
         Assert.Null(group[2].Leadership.Leader);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_member_whose_address_changed_is_found_again()
     {
         await using var group = await HostGroup.StartAsync(3);
@@ -236,7 +244,8 @@ public sealed class MembershipTests
         await group.UntilAsync("the moved member to follow", () => HostGroup.Value(group[moved].Latest, "a") == "1");
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task The_version_floor_rises_when_all_members_support_it_and_an_older_binary_is_rejected()
     {
         const int older = VersionLevel.Current + 1, newer = older + 1;

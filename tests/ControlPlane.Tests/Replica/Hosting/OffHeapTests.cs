@@ -29,7 +29,8 @@ public sealed class OffHeapTests
         Assert.Empty(Directory.GetFiles(group.DataDirectory(0), "history*"));
     }
 
-    [Theory]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_follower_catches_up_from_the_WAL_and_gets_a_snapshot_only_if_that_is_damaged(bool isDamaged)

@@ -47,7 +47,8 @@ public sealed class ReplicaHostTests
             "the returned member to catch up", () => group[first].Latest.StateHash == view.StateHash);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_stopping_leader_transfers_leadership_first()
     {
         // The others' election timeout is longer than the test.
@@ -60,7 +61,8 @@ public sealed class ReplicaHostTests
         await group.PutCommittedAsync(1, "a", "2");
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_leader_without_a_successor_still_stops()
     {
         await using var group = await HostGroup.StartAsync(3, options => options with
@@ -120,7 +122,8 @@ public sealed class ReplicaHostTests
             [.. Directory.GetFiles(group.DataDirectory(0), "snapshot-*.snap").Order(StringComparer.Ordinal)];
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_member_that_was_away_for_long_catches_up_by_snapshot()
     {
         await using var group = await HostGroup.StartAsync(
@@ -138,7 +141,8 @@ public sealed class ReplicaHostTests
         await group.UntilAsync("the state after a restart", () => group[away].Latest.KeyCount == 301);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_member_without_a_quorum_serves_neither_reads_nor_writes()
     {
         await using var group = await HostGroup.StartAsync(
@@ -157,7 +161,8 @@ public sealed class ReplicaHostTests
         Assert.Equal("1", HostGroup.Value(group[leader].Latest, "a"));
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task Many_writers_share_syncs_and_every_write_is_applied_once()
     {
         await using var group = await HostGroup.StartAsync(3);

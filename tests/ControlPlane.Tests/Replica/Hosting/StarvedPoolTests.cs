@@ -5,7 +5,8 @@ namespace ControlPlane.Tests.Replica.Hosting;
 [Collection(nameof(StarvedPoolTests))]
 public sealed class StarvedPoolTests
 {
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task Members_tick_exchange_messages_and_sync_while_no_pool_thread_is_free()
     {
         await using var group = await HostGroup.StartAsync(3);

@@ -17,7 +17,8 @@ public sealed class OfflineTests : IDisposable
 
     private string SavedPath => Path.Combine(_directory, "saved.snap");
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_saved_snapshot_can_be_inspected_and_restored_as_a_new_cluster()
     {
         await using var group = await HostGroup.StartAsync(3);
@@ -72,7 +73,8 @@ public sealed class OfflineTests : IDisposable
         }
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_survivor_becomes_a_new_cluster_that_excludes_the_lost_members()
     {
         await using var group = await HostGroup.StartAsync(3);

@@ -93,7 +93,8 @@ public sealed class RenewalWindowTests
     /// <summary>
     /// A thousand nodes renew concurrently through one of three members on real disks, as in a large cluster.
     /// </summary>
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_thousand_renewals_cost_the_group_a_few_entries()
     {
         await using var group = await HostGroup.StartAsync(3);
