@@ -17,32 +17,41 @@ internal static class IdleGc
     // A server that allocates less than this per interval has no users, so much less garbage is worth a pause.
     private const long QuietAllocationBytes = 1_000_000, QuietGarbageBytesMin = 4_000_000;
 
-    // The pause is about 0.4 s per live gigabyte, and a leader that stalls for 0.5 s loses leadership. Larger heaps are
-    // left to the runtime.
-    private const long LiveBytesMax = 600_000_000;
+    // A collection's cost grows with the live size, and the heartbeats of a large cluster never stop allocating.
+    private const int GarbagePerLiveByteMin = 4;
+
+    // Compacting takes over 1 s of CPU per live gigabyte, and a leader that stalls for 0.5 s loses leadership. Larger
+    // heaps are left to the runtime.
+    private const long LiveBytesMax = 100_000_000;
 
     /// <param name="recentBytes">Allocated in the last interval.</param>
     /// <param name="garbageBytes">Allocated since the last collection by this class.</param>
-    public static bool IsDue(long recentBytes, long garbageBytes, long heapBytes) =>
-        (recentBytes <= IdleAllocationBytes && garbageBytes >= GarbageBytesMin)
+    /// <param name="liveBytes">What that collection left.</param>
+    public static bool IsDue(long recentBytes, long garbageBytes, long heapBytes, long liveBytes) =>
+        (recentBytes <= IdleAllocationBytes
+            && garbageBytes >= Math.Max(GarbageBytesMin, GarbagePerLiveByteMin * liveBytes))
         || (recentBytes <= QuietAllocationBytes && garbageBytes >= Math.Max(QuietGarbageBytesMin, heapBytes / 3));
+
+    /// <summary>Returns whether a pause is safe: the heap is small, and the server is still idle.</summary>
+    public static bool CanCompact(long recentBytes, long liveBytes) =>
+        recentBytes <= IdleAllocationBytes && liveBytes <= LiveBytesMax;
 
     public static async Task RunAsync(CancellationToken cancellationToken)
     {
-        var (allocated, collected) = (0L, 0L);
+        var (allocated, collected, liveBytes) = (0L, 0L, 0L);
         using var timer = new PeriodicTimer(Interval);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             var before = allocated;
             allocated = GC.GetTotalAllocatedBytes();
-            if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false))) continue;
+            if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false), liveBytes)) continue;
             collected = allocated;
-            // Only a full GC measures the live size. A background one pauses for a few milliseconds and finishes by
-            // the next tick.
+            // Only a full GC measures the live size. A background one pauses for a few milliseconds. If it has not
+            // finished by the next tick, the size still includes the garbage.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             await timer.WaitForNextTickAsync(cancellationToken);
-            var heap = GC.GetGCMemoryInfo(GCKind.Background);
-            if (heap.HeapSizeBytes - heap.FragmentedBytes > LiveBytesMax) continue;
+            (allocated, liveBytes) = (GC.GetTotalAllocatedBytes(), GC.GetTotalMemory(false));
+            if (!CanCompact(allocated - collected, liveBytes)) continue;
             // The only mode that releases memory immediately.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         }
