@@ -8,6 +8,9 @@ internal static class IdleGc
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
+    // A large cluster's heartbeats would otherwise cause a full collection every few intervals.
+    private static readonly TimeSpan LargeHeapInterval = TimeSpan.FromMinutes(5);
+
     // The idle threshold per interval. Heartbeats, Lease renewals and a few users allocate less than this.
     private const long IdleAllocationBytes = 50_000_000;
 
@@ -17,19 +20,14 @@ internal static class IdleGc
     // A server that allocates less than this per interval has no users, so much less garbage is worth a pause.
     private const long QuietAllocationBytes = 1_000_000, QuietGarbageBytesMin = 4_000_000;
 
-    // A collection's cost grows with the live size, and the heartbeats of a large cluster never stop allocating.
-    private const int GarbagePerLiveByteMin = 4;
-
     // Compacting takes over 1 s of CPU per live gigabyte, and a leader that stalls for 0.5 s loses leadership. Larger
     // heaps are left to the runtime.
     private const long LiveBytesMax = 100_000_000;
 
     /// <param name="recentBytes">Allocated in the last interval.</param>
     /// <param name="garbageBytes">Allocated since the last collection by this class.</param>
-    /// <param name="liveBytes">What that collection left.</param>
-    public static bool IsDue(long recentBytes, long garbageBytes, long heapBytes, long liveBytes) =>
-        (recentBytes <= IdleAllocationBytes
-            && garbageBytes >= Math.Max(GarbageBytesMin, GarbagePerLiveByteMin * liveBytes))
+    public static bool IsDue(long recentBytes, long garbageBytes, long heapBytes) =>
+        (recentBytes <= IdleAllocationBytes && garbageBytes >= GarbageBytesMin)
         || (recentBytes <= QuietAllocationBytes && garbageBytes >= Math.Max(QuietGarbageBytesMin, heapBytes / 3));
 
     /// <summary>Returns whether a pause is safe: the heap is small, and the server is still idle.</summary>
@@ -38,20 +36,23 @@ internal static class IdleGc
 
     public static async Task RunAsync(CancellationToken cancellationToken)
     {
-        var (allocated, collected, liveBytes) = (0L, 0L, 0L);
+        var (allocated, collected) = (0L, 0L);
         using var timer = new PeriodicTimer(Interval);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             var before = allocated;
             allocated = GC.GetTotalAllocatedBytes();
-            if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false), liveBytes)) continue;
+            if (!IsDue(allocated - before, allocated - collected, GC.GetTotalMemory(false))) continue;
             collected = allocated;
+            var previous = GC.GetGCMemoryInfo(GCKind.Background).Index;
             // Only a full GC measures the live size. A background one pauses for a few milliseconds. If it has not
             // finished by the next tick, the size still includes the garbage.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             await timer.WaitForNextTickAsync(cancellationToken);
-            (allocated, liveBytes) = (GC.GetTotalAllocatedBytes(), GC.GetTotalMemory(false));
-            if (!CanCompact(allocated - collected, liveBytes)) continue;
+            var heap = GC.GetGCMemoryInfo(GCKind.Background);
+            var live = heap.Index > previous ? heap.HeapSizeBytes - heap.FragmentedBytes : GC.GetTotalMemory(false);
+            if (live > LiveBytesMax) await Task.Delay(LargeHeapInterval, TimeProvider.System, cancellationToken);
+            if (!CanCompact(GC.GetTotalAllocatedBytes() - collected, live)) continue;
             // The only mode that releases memory immediately.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         }

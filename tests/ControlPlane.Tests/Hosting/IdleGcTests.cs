@@ -13,14 +13,7 @@ public sealed class IdleGcTests
     [InlineData(80, 200, 300, false)]
     public void The_quieter_the_server_the_less_garbage_is_worth_a_pause(
         long recentMiB, long garbageMiB, long heapMiB, bool isDue) =>
-        Assert.Equal(isDue, IdleGc.IsDue(recentMiB << 20, garbageMiB << 20, heapMiB << 20, liveBytes: 0));
-
-    [Theory]
-    [InlineData(20, 100, true)]
-    [InlineData(800, 100, false)]
-    [InlineData(800, 3200, true)]
-    public void Heartbeats_cause_fewer_collections_of_a_larger_heap(long liveMiB, long garbageMiB, bool isDue) =>
-        Assert.Equal(isDue, IdleGc.IsDue(30 << 20, garbageMiB << 20, liveMiB << 20, liveMiB << 20));
+        Assert.Equal(isDue, IdleGc.IsDue(recentMiB << 20, garbageMiB << 20, heapMiB << 20));
 
     [Theory]
     [InlineData(1, 50, true)]

@@ -87,6 +87,25 @@ public sealed class AgentWatchTests : IAsyncLifetime
             feeds.Open(Selection.Parse(Pod.Resource, null, null, fields), after);
     }
 
+    [Theory]
+    [InlineData(0, "new")]
+    [InlineData(1, "old")]
+    public async Task An_agent_resumes_from_before_the_start_of_a_feed(int missedCount, string expected)
+    {
+        await WriteAsync(Node.Resource, "old", "", "\"spec\":{}");
+        var after = Revision - missedCount;
+        for (var n = 0; n < 20; n++) await WriteAsync(Secret.Resource, $"s{n}", "", "\"data\":{}");
+        await using var other = await ApiServerHost.StartAsync(ServerFixture.Options(), _server.Store, default);
+        await other.Ready;
+
+        using var watch = await Connect(other).Connection.SendAsync(
+            HttpMethod.Get, $"/api/v1/nodes?watch=1&resourceVersion={after}", cancellationToken: _timeout.Token);
+        await WriteAsync(Node.Resource, "new", "", "\"spec\":{}");
+
+        using var events = new StreamReader(await watch.Content.ReadAsStreamAsync(_timeout.Token));
+        Assert.Contains($"\"name\":\"{expected}\"", await events.ReadLineAsync(_timeout.Token));
+    }
+
     [Fact]
     public async Task A_watch_gets_a_match_that_follows_many_other_changes()
     {
