@@ -109,17 +109,18 @@ public sealed class ReleaseDataTests
     private static Task<Finished> RunAsync(Scratch scratch, params string[] command) => BinaryProcess.RunAsync(
         BinaryProcess.BinaryPath, scratch.DirectoryPath, null, [.. command, "--kubeconfig", "server/kubeconfig"]);
 
-    /// <summary>Reads each object that the release listed and compares its UID. Events may have expired.</summary>
+    /// <summary>Reads each object that the release listed and compares its UID.</summary>
     private static async Task<List<ResourceObject>> RequireObjectsAsync(Scratch scratch, ApiConnection connection)
     {
         var (client, discovery) = (new HttpResourceClient(connection), new ResourceDiscovery(connection));
         var objects = new List<ResourceObject>();
         foreach (var listed in JsonNode.Parse(await File.ReadAllTextAsync(scratch["objects.json"]))!.AsArray())
         {
-            if (listed.Text("kind") == "Event") continue;
             var kind = GroupVersionKind.From(listed.Text("apiVersion"), listed.Text("kind"));
             var resource = await discovery.FindAsync(kind, Token);
             Assert.True(resource is not null, $"{kind} is no longer served");
+            // Controllers delete these by age, as soon as the server starts on old data.
+            if (kind.Kind is "Event" or "CertificateSigningRequest") continue;
             var item = await client.GetAsync(new(resource, listed.TextOrNull("namespace"), listed.Text("name")), Token);
             Assert.Equal((item.Name, listed.Text("uid")), (item.Name, item.Uid));
             objects.Add(item);
