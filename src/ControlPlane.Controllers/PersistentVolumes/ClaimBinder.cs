@@ -24,11 +24,12 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     public static string Name => "persistentvolume-binder";
 
+    // A binding is final, so it must take into account the volumes, classes and features that preceded the claim.
     public static Interest Interest => Interest.For<PersistentVolumeClaim>()
         .Watches<Pod>(ClaimsOf, waitForCache: true)
-        .Watches<PersistentVolume>(Claimants)
-        .Watches<StorageClass>(WaitingFor)
-        .Watches<ConfigMap>()
+        .Watches<PersistentVolume>(Claimants).Watches<PersistentVolume>(waitForCache: true)
+        .Watches<StorageClass>(WaitingFor).Watches<StorageClass>(waitForCache: true)
+        .Watches<ConfigMap>(waitForCache: true)
         .Watches<Node>();
 
     public Plan Reconcile(PersistentVolumeClaim resource, World world)

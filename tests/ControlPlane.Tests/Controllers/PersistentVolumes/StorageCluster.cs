@@ -72,12 +72,12 @@ internal sealed class StorageCluster : IAsyncDisposable
 
     public Task UntilEventAsync(string text) => TestAgent.UntilAsync(() => Events().Contains(text), Events);
 
+    public string Events() => string.Join('\n', Api.All<Event>().Select(one => one.Message));
+
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _running;
         _stop.Dispose();
     }
-
-    private string Events() => string.Join('\n', Api.All<Event>().Select(one => one.Message));
 }

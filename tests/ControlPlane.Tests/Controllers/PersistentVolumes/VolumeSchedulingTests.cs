@@ -1,5 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -48,6 +49,36 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
         await _cluster.UntilEventAsync("3 node(s) didn't find available persistent volumes to bind");
         _cluster.AddVolume("c2", $"storageClassName: disks, local: {{path: /v}}, {In("c")}");
         Assert.Equal(["a", "c"], new[] { await NodeOfAsync("one"), await NodeOfAsync("two") }.Order());
+    }
+
+    [Theory]
+    [InlineData("sc/")]
+    [InlineData("cm/")]
+    [InlineData("pv/")]
+    public async Task The_binder_sees_what_was_written_before_a_claim(string laggingKind)
+    {
+        await using var cluster = new StorageCluster(schedulesVolumes: false);
+        cluster.AddDisk("first");
+        await cluster.UntilAsync("pvc/first", claim => claim.Text("status", "phase") == "Bound");
+        var lagging = StorageCluster.KeyOf(laggingKind).Resource;
+        var stall = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        cluster.Api.DelayOf = kind => kind == lagging ? stall.Task : Task.CompletedTask;
+        var requests = cluster.Api.BookmarkRequests.Reader;
+        while (requests.TryRead(out _)) continue;
+
+        cluster.Api.Patch(ClusterFeature.Key, Given.Parse("{'data':{'volume-scheduling':'true'}}"));
+        cluster.Create("sc/disks", Delayed + "kubernetes.io/no-provisioner");
+        cluster.AddVolume("v", "storageClassName: disks, hostPath: {path: /v}");
+        cluster.AddClaim("data", "storageClassName: disks");
+        cluster.AddDisk("second");
+        await cluster.UntilAsync("pvc/data", claim => claim.At("spec", "volumeName") is not null
+            || cluster.Events().Contains("not found") || (requests.TryRead(out var kind) && kind == lagging));
+        stall.SetResult();
+
+        await cluster.UntilAsync("pvc/second", claim => claim.Text("status", "phase") == "Bound");
+        Assert.Null(cluster.Find("pvc/data").At("spec", "volumeName"));
+        await cluster.UntilEventAsync("waiting for the scheduler");
+        Assert.DoesNotContain("not found", cluster.Events());
     }
 
     [Fact]
