@@ -17,6 +17,8 @@ internal sealed class Contender : IAsyncDisposable
     private readonly List<BinaryProcess> _processes = [];
     private string? _token;
 
+    public bool IsKubernetes { get; private set; }
+
     private string Url => $"https://127.0.0.1:{_port}";
 
     public async Task StartControlPlaneAsync()
@@ -30,6 +32,7 @@ internal sealed class Contender : IAsyncDisposable
     /// <param name="directory">Contains kube-apiserver, kube-controller-manager and kube-scheduler.</param>
     public async Task StartKubernetesAsync(string directory)
     {
+        IsKubernetes = true;
         await BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, ["init", "--data", "s", "--hosts", "127.0.0.1"]);
         File.WriteAllText(

@@ -37,6 +37,13 @@ internal static class WatchLoad
         foreach (var one in await reading) all.Add(one);
         var cpu = contender.ProcessorTime() - before;
         foreach (var open in watches.Concat<IDisposable>(connections)) open.Dispose();
+        if ((await reading).Count(one => one.Count < sentAt.Length) is > 0 and var closed)
+        {
+            // kube-apiserver closes a watch that falls behind. Only the events that it delivered are counted.
+            if (!contender.IsKubernetes) throw new InvalidOperationException($"ControlPlane closed {closed} watches");
+            Console.Error.WriteLine($"turn {turn}: Kubernetes closed {closed} of {watches.Length} watches early");
+        }
+
         return [cpu.TotalMicroseconds / all.Count, all.Milliseconds(0.5)];
     }
 
@@ -49,7 +56,7 @@ internal static class WatchLoad
         while (latencies.Count < sentAt.Length)
         {
             var count = await body.ReadAsync(buffer, cancellationToken);
-            if (count == 0) throw new InvalidOperationException($"a watch ended after {latencies.Count} events");
+            if (count == 0) break;
             for (var lines = buffer.AsSpan(0, count).Count((byte)'\n'); lines > 0; lines--)
             {
                 latencies.RecordSince(sentAt[latencies.Count]);
