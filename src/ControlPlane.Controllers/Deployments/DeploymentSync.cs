@@ -92,7 +92,7 @@ internal sealed class DeploymentSync
     private void Recreate()
     {
         foreach (var set in _old) set.Scale(0);
-        if (_old.Any(set => set.IsScaled) || _old.Any(HasPods))
+        if (_old.Any(set => set.IsScaled) || _old.Any(MayHavePods))
         {
             Finish();
             return;
@@ -108,8 +108,11 @@ internal sealed class DeploymentSync
         Finish();
     }
 
-    // Terminating pods still hold resources that the new pods need.
-    private bool HasPods(PlannedReplicaSet set) => _world.OwnedBy<Pod>(set.Set).Any(pod => !pod.IsFinished);
+    // Terminating pods still hold resources that the new pods need. Until a set has observed its scale-down, its
+    // newest pods may be missing from the cache.
+    private bool MayHavePods(PlannedReplicaSet set) =>
+        set.Set.Status.ObservedGeneration != set.Set.Metadata.Generation
+        || _world.OwnedBy<Pod>(set.Set).Any(pod => !pod.IsFinished);
 
     private void ScaleUpCurrent(PlannedReplicaSet current)
     {

@@ -16,7 +16,8 @@ public sealed class StatefulSetReconciler : IReconciler<StatefulSet>
         .Owns<Pod>()
         .Owns<ControllerRevision>()
         .Watches<Pod>(Adopters)
-        .Watches<PersistentVolumeClaim>();
+        // A scale-down must see a pod's claims, to apply the retention policy before it deletes the pod.
+        .Watches<PersistentVolumeClaim>(waitForCache: true);
 
     public Plan Reconcile(StatefulSet resource, World world)
     {

@@ -76,8 +76,8 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
         stall.SetResult();
 
         await cluster.UntilAsync("pvc/second", claim => claim.Text("status", "phase") == "Bound");
-        Assert.Null(cluster.Find("pvc/data").At("spec", "volumeName"));
         await cluster.UntilEventAsync("waiting for the scheduler");
+        Assert.Null(cluster.Find("pvc/data").At("spec", "volumeName"));
         Assert.DoesNotContain("not found", cluster.Events());
     }
 
