@@ -43,7 +43,8 @@ public sealed class RecreateTests
 
     private async Task ExecuteAsync(Plan plan)
     {
-        var executor = new PlanExecutor(_api, new EventRecorder(_api, TimeProvider.System, NullLogger.Instance), "test");
+        var events = new EventRecorder(_api, TimeProvider.System, NullLogger.Instance);
+        var executor = new PlanExecutor(_api, events, "test");
         Assert.IsType<PlanOutcome.Succeeded>(await executor.ExecuteAsync(plan, CancellationToken.None));
     }
 }
