@@ -3,6 +3,7 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Informers;
@@ -46,13 +47,15 @@ public sealed class AgentHost : IAsyncDisposable
         var nodes = _parts.Nodes;
         _nodeNames = [.. nodes.Select(node => node.Name)];
         _nodeStatus = new(options.Client, options.Time,
-            new(AgentId.ReadOrCreate(options.DataDirectory), options.NodeGracePeriod, options.NodeStatusInterval,
+            new NodeStatusUpdaterOptions(AgentId.ReadOrCreate(options.DataDirectory), options.NodeGracePeriod,
+                options.NodeStatusInterval,
                 options.Logger, options.Random), nodes, _parts.Pressure, _parts.OnNodeChanged);
 
         // One watch serves all nodes: an agent with many simulated nodes watches every bound pod and filters locally.
         var fieldSelector = nodes.Length == 1 ? $"spec.nodeName={nodes[0].Name}" : "spec.nodeName!=";
         _pods = new(
-            options.Client, Pod.Resource, new(FieldSelector: fieldSelector), indexes: [], time: options.Time,
+            options.Client, Pod.Resource, new ListQuery(FieldSelector: fieldSelector), indexes: [],
+                time: options.Time,
             chance: options.Random)
         {
             KeepsNamesOnly = true,
@@ -67,8 +70,8 @@ public sealed class AgentHost : IAsyncDisposable
         _volumes = new(
             options.Client, _nodeNames, _parts.Volumes, _parts.Journal, options.Time, options.Random, options.Logger);
         _streams = new(CreateStreamSettings(options), [.. nodes.Select(node => node.Name)],
-            new(_runner, _parts.Runtime, options.Time),
-            new(_runner, (_parts.Runtime as IHostRuntime)?.Access, options.Time,
+            new LogHandler(_runner, _parts.Runtime, options.Time),
+            new SessionHandler(_runner, (_parts.Runtime as IHostRuntime)?.Access, options.Time,
                 _parts.Volumes is null ? null : new(_parts.Volumes, options.Client, options.Time)),
             _parts.Meter, _nodeStatus.SetGracePeriod);
     }

@@ -39,7 +39,10 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
 
     public AgentParts Build(DeadlineQueue deadlines, string name, string address)
     {
-        var (client, data, time, logger) = (options.Client, options.DataDirectory, options.Time, options.Logger);
+        var client = options.Client;
+        var data = options.DataDirectory;
+        var time = options.Time;
+        var logger = options.Logger;
         var node = CreateIdentity(name, address);
         var journal = new PodEventRecorder(client, time, name, logger);
         var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
@@ -214,7 +217,8 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
     {
         var disk = new DriveInfo(Path.GetFullPath(options.DataDirectory));
         return new(
-            new(options.DataDirectory, options.Time), () => PodDirectory.LayerReferenceFiles(options.DataDirectory),
+            new ImageStore(options.DataDirectory, options.Time), () =>
+                PodDirectory.LayerReferenceFiles(options.DataDirectory),
             () => (double)disk.AvailableFreeSpace / disk.TotalSize, options.Logger);
     }
 
@@ -230,8 +234,8 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
             AgentRuntime.Auto => ImageUse.WherePossible,
             _ => ImageUse.Never,
         };
-        return new(new(use, new(ContainerSupport.UnsupportedReason)),
-            store, new(puller, sources, journal, options.Time), journal);
+        return new(new RuntimeChoice(use, new Lazy<string?>(ContainerSupport.UnsupportedReason)),
+            store, new PodImages(puller, sources, journal, options.Time), journal);
     }
 
     private HttpMessageInvoker CreateRegistryInvoker() =>

@@ -33,7 +33,8 @@ internal static class SelectorIndexes
     public static readonly ObjectIndex ServicesBySelector = new("selector", item =>
     {
         if (ViewOf<Service>(item) is not { FollowsPods: true, Spec.Selector: { } selector }) return [];
-        var (keys, path) = (new List<string>(), item.Namespace!);
+        var keys = new List<string>();
+        var path = item.Namespace!;
         foreach (var label in Sorted(selector).Take(DepthMax)) keys.Add(path = Append(path, label));
         keys.Add(EndOf(path));
         return keys;

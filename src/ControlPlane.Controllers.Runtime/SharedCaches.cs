@@ -57,7 +57,8 @@ public sealed class SharedCaches(IResourceClient client, TimeProvider time, ILog
         {
             if (!_sources.TryGetValue(KeyOf(resource), out var source))
             {
-                var (informer, stopping) = (_factory.CreateFor(resource), new CancellationTokenSource());
+                var informer = _factory.CreateFor(resource);
+                var stopping = new CancellationTokenSource();
                 source = new(informer, stopping, Task.Run(() => informer.RunAsync(stopping.Token)));
                 _sources.Add(KeyOf(resource), source);
             }

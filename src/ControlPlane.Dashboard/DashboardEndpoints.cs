@@ -5,6 +5,7 @@ using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
 using ControlPlane.Dashboard.Login;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Dashboard.Usage;
 using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -46,7 +47,8 @@ public static class DashboardEndpoints
         stopping.Register(clock.Dispose);
         var history = new ObjectHistory(sources, revisions, time);
         var pages = new PageStream(cluster, revisions,
-            new(sources, history, revisions, new(sources.Client, sources.UsageHistory, time, stopping), time),
+            new(sources, history, revisions,
+                new UsageSampler(sources.Client, sources.UsageHistory, time, stopping), time),
             renderer, time);
         // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);

@@ -49,7 +49,8 @@ public static class SingleSignOnEndpoints
             try
             {
                 // Only the browser knows its origin behind a proxy. The provider checks it against its registration.
-                var (redirectUri, verifier) = ($"{Field("origin")}/oidc", Field("verifier"));
+                var redirectUri = $"{Field("origin")}/oidc";
+                var verifier = Field("verifier");
                 await RespondAsync(context, form.ContainsKey("code")
                     ? await provider.FinishAsync(redirectUri, Field("code"), verifier, context.RequestAborted)
                     : await provider.StartAsync(redirectUri, Field("state"), verifier));

@@ -28,7 +28,8 @@ internal sealed class ImageArchive
     /// <exception cref="InvalidDataException">The archive is corrupt.</exception>
     public ImageArchive(string path, FileStream file)
     {
-        (_path, _file) = (path, file.SafeFileHandle);
+        _path = path;
+        _file = file.SafeFileHandle;
         _entries = new(StringComparer.Ordinal);
         var links = new Dictionary<string, string>(StringComparer.Ordinal);
         var archive = new LayerReader(file);

@@ -138,7 +138,8 @@ internal sealed record ContentDescriptor(string? Digest, long Size = 0, string? 
 internal sealed partial class ImageJson : JsonSerializerContext
 {
     /// <summary>Like <c>Default</c>, but rejects repeated keys.</summary>
-    public static ImageJson Strict => field ??= new(new(Default.Options) { AllowDuplicateProperties = false });
+    public static ImageJson Strict => field ??=
+        new(new JsonSerializerOptions(Default.Options) { AllowDuplicateProperties = false });
 
     /// <exception cref="InvalidDataException">The JSON is empty or malformed.</exception>
     public static T Read<T>(

@@ -25,7 +25,11 @@ public sealed partial record ImageReference(string Registry, string Repository, 
             : (text, (ContentDigest?)null);
         var registry = DockerHub;
         var slash = name.IndexOf('/');
-        if (slash > 0 && IsHost(name[..slash])) (registry, name) = (name[..slash], name[(slash + 1)..]);
+        if (slash > 0 && IsHost(name[..slash]))
+        {
+            registry = name[..slash];
+            name = name[(slash + 1)..];
+        }
 
         string? tag = null;
         var colon = name.LastIndexOf(':');

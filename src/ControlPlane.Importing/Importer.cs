@@ -41,7 +41,8 @@ internal sealed class Importer(Func<string, string?> environment)
     {
         var files = paths.SelectMany(path => !Directory.Exists(path) ? [path]
             : FilesIn(new(path)).Select(file => Path.Join(path, Path.GetRelativePath(path, file)))).Distinct().ToList();
-        var (known, named) = (files.ToHashSet(), paths.ToHashSet());
+        var known = files.ToHashSet();
+        var named = paths.ToHashSet();
         (JsonObject Document, string File)? project = null;
         foreach (var file in files.Except(files.Select(OverrideOf)))
         {

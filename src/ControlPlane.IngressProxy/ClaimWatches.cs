@@ -20,7 +20,8 @@ internal sealed class ClaimWatches
         Informer Watch(ResourceDescriptor resource, ListQuery? query = null) =>
             group.Watch(resource, query, _ => _isStale = true);
 
-        (_ingresses, _classes) = (Watch(IngressView.Resource), Watch(IngressClassView.Resource));
+        _ingresses = Watch(IngressView.Resource);
+        _classes = Watch(IngressClassView.Resource);
         _features = Watch(ConfigMap.Resource,
             new(ClusterFeature.Key.Namespace, FieldSelector: $"metadata.name={ClusterFeature.Key.Name}"));
         _namespaces = Watch(Namespace.Resource);

@@ -18,7 +18,8 @@ internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted)
     public void AddTo(HeaderList headers, HttpContext context)
     {
         var peer = Unmapped(context.Connection.RemoteIpAddress!);
-        var (client, chain) = (peer, peer.ToString());
+        var client = peer;
+        var chain = peer.ToString();
         var port = context.Connection.LocalPort.ToString(CultureInfo.InvariantCulture);
         var isTrusted = IsTrusted(peer);
         if (isTrusted)

@@ -13,8 +13,10 @@ internal sealed class Http1Client : IDuplexPipe
 
     private Http1Client(ConnectionContext connection, Func<bool> isDraining)
     {
-        (_input, Output) = (new(connection.Transport.Input), connection.Transport.Output);
-        (InputClosed, _isDraining) = (connection.ConnectionClosed, isDraining);
+        _input = new(connection.Transport.Input);
+        Output = connection.Transport.Output;
+        InputClosed = connection.ConnectionClosed;
+        _isDraining = isDraining;
     }
 
     public PipeReader Input => _input;
@@ -31,7 +33,8 @@ internal sealed class Http1Client : IDuplexPipe
     /// <param name="isDraining">Whether responses should tell the client to use a new connection.</param>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, Func<bool> isDraining)
     {
-        var (transport, client) = (connection.Transport, new Http1Client(connection, isDraining));
+        var transport = connection.Transport;
+        var client = new Http1Client(connection, isDraining);
         connection.Features.Set(client);
 
         // Kestrel aborts the request at a FIN. Let it see only a connection that is reset or closed.
@@ -44,14 +47,16 @@ internal sealed class Http1Client : IDuplexPipe
 
         connection.Features.Get<IConnectionHeartbeatFeature>()!.OnHeartbeat(Check, client);
         using var closing = client.InputClosed.UnsafeRegister(Check, null);
-        (connection.Transport, connection.ConnectionClosed) = (client, broken.Token);
+        connection.Transport = client;
+        connection.ConnectionClosed = broken.Token;
         try
         {
             await next(connection);
         }
         finally
         {
-            (connection.Transport, connection.ConnectionClosed) = (transport, client.InputClosed);
+            connection.Transport = transport;
+            connection.ConnectionClosed = client.InputClosed;
         }
     }
 

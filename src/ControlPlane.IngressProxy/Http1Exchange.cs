@@ -151,7 +151,8 @@ internal sealed class Http1Exchange(
             while (true)
             {
                 var count = await source.ReadAsync(buffer.AsMemory(ChunkHeaderSizeBytes..^2), _stop.Token);
-                var (start, end) = (ChunkHeaderSizeBytes, ChunkHeaderSizeBytes + count);
+                var start = ChunkHeaderSizeBytes;
+                var end = ChunkHeaderSizeBytes + count;
                 if (isChunked)
                 {
                     var size = string.Create(CultureInfo.InvariantCulture, $"{count:x}\r\n");

@@ -154,9 +154,12 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
             return Task.CompletedTask;
         }
 
-        var (response, body) = (context.Response, Encoding.UTF8.GetBytes($"{status}: {message}\n"));
+        var response = context.Response;
+        var body = Encoding.UTF8.GetBytes($"{status}: {message}\n");
         response.Clear();
-        (response.StatusCode, response.ContentType, response.ContentLength) = (status, "text/plain", body.Length);
+        response.StatusCode = status;
+        response.ContentType = "text/plain";
+        response.ContentLength = body.Length;
         response.Headers.Server = PodResponse.ServerName;
         if (context.Request.Headers.ContainsKey(RouteProbe.Header)) response.Headers[RouteProbe.Header] = "false";
         return response.Body.WriteAsync(body).AsTask();

@@ -77,7 +77,8 @@ internal sealed class IngressListener(
         }
 
         var transport = new SharedListener(socket, time);
-        (Address, _isDraining) = ((IPEndPoint)transport.EndPoint, false);
+        Address = (IPEndPoint)transport.EndPoint;
+        _isDraining = false;
         _running = new(key, transport, Build(transport));
         await _running.Server.StartAsync(CancellationToken.None);
     }

@@ -49,7 +49,9 @@ internal sealed class IngressProxyHost : IAsyncDisposable
 
     public IngressProxyHost(ProxyPod pod, TimeProvider time, ILogger logger)
     {
-        (_pod, _time, _logger) = (pod, time, logger);
+        _pod = pod;
+        _time = time;
+        _logger = logger;
         _certificates = new(logger);
         _acme = new(_certificates, () => _https!.IsListening ? _https.Address.Port : null, time);
         _forwarder = new(time, logger) { Acme = _acme };
@@ -107,7 +109,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
                 _logger.LogWarning("watch of {Resource} interrupted: {Reason}", resource.Plural, error.Message);
             },
         };
-        var (services, slices) = (group.Watch(Service.Resource), group.Watch(EndpointSlice.Resource));
+        var services = group.Watch(Service.Resource);
+        var slices = group.Watch(EndpointSlice.Resource);
         var node = group.Watch(new ResourceKey(Node.Resource, null, _pod.NodeName));
         var servers = group.Watch(new ResourceKey(Endpoints.Resource, "default", "kubernetes"));
         var synced = group.WhenSynced(cancellationToken);

@@ -66,7 +66,8 @@ internal sealed class IngressRoutes
     public Upstream? Match(string hostName, string target)
     {
         if (Find(Canonical(hostName)) is not { } host) return null;
-        var (match, isFirst) = ((Lazy<Upstream>?)null, true);
+        Lazy<Upstream>? match = null;
+        var isFirst = true;
         foreach (var path in RequestPaths.Of(target))
         {
             var next = host.Match(path);
@@ -76,7 +77,8 @@ internal sealed class IngressRoutes
                     + "remove its dot segments, backslashes, and repeated or encoded slashes");
             }
 
-            (match, isFirst) = (next, false);
+            match = next;
+            isFirst = false;
         }
 
         return match?.Value;

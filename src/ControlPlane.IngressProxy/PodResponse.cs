@@ -27,7 +27,8 @@ internal sealed record PodResponse(
         }
 
         var headers = await pod.ReadHeadersAsync(cancellationToken);
-        var (encoding, upgrade) = (headers.Get("Transfer-Encoding"), headers.Get("Upgrade"));
+        var encoding = headers.Get("Transfer-Encoding");
+        var upgrade = headers.Get("Upgrade");
         var declared = headers.Get("Content-Length") is null ? null : headers.Elements("Content-Length").Distinct()
             .ToList() is [var only] && Number(only) is { } number ? (long?)number
             : throw new InvalidDataException("the response has an invalid Content-Length");

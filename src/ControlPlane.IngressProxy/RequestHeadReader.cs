@@ -58,7 +58,10 @@ internal sealed class RequestHeadReader(PipeReader inner) : PipeReader
 
     private ReadResult Inspect(ReadResult result)
     {
-        (_lastRead, _isReadingHead, _isLastReadEscaped, _requestLineLength) = (result.Buffer, _expectsHead, false, 0);
+        _lastRead = result.Buffer;
+        _isReadingHead = _expectsHead;
+        _isLastReadEscaped = false;
+        _requestLineLength = 0;
         if (_expectsHead && _head.WrittenCount == 0 && RequestLineOf(result.Buffer) is { } line)
         {
             // Kestrel decodes the path in its buffer, so the line is recorded before Kestrel sees it.
@@ -66,10 +69,12 @@ internal sealed class RequestHeadReader(PipeReader inner) : PipeReader
             _requestLineLength = line.Length;
             if (!Ascii.IsValid(_head.WrittenSpan))
             {
-                (_examinedLength, _isLastReadEscaped) = (0, true);
+                _examinedLength = 0;
+                _isLastReadEscaped = true;
                 inner.AdvanceTo(line.End);
                 var escaped = RequestPaths.EscapeNonAscii(Encoding.Latin1.GetString(_head.WrittenSpan));
-                return new(new(Encoding.ASCII.GetBytes(escaped)), result.IsCanceled, isCompleted: false);
+                return new(new ReadOnlySequence<byte>(Encoding.ASCII.GetBytes(escaped)), result.IsCanceled,
+                    isCompleted: false);
             }
         }
 

@@ -17,7 +17,7 @@ internal sealed class SharedListener(Socket socket, TimeProvider time) : IConnec
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(10);
 
-    private readonly SocketConnectionContextFactory _connections = new(new()
+    private readonly SocketConnectionContextFactory _connections = new(new SocketConnectionFactoryOptions()
     {
         // The handler never blocks, so it can run on the thread that completed the I/O.
         UnsafePreferInlineScheduling = true,
@@ -73,7 +73,8 @@ internal sealed class SharedListener(Socket socket, TimeProvider time) : IConnec
                 accepted = await socket.AcceptAsync(_unbound.Token);
 
                 // A proxy that cannot hand over sets a zero linger time when it closes its copy of the listener.
-                (accepted.NoDelay, accepted.LingerState) = (true, new(enable: false, 0));
+                accepted.NoDelay = true;
+                accepted.LingerState = new(enable: false, 0);
                 return _connections.Create(accepted);
             }
             catch (OperationCanceledException)

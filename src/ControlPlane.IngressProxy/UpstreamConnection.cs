@@ -94,7 +94,8 @@ internal sealed class UpstreamConnection(Socket socket) : IDisposable
     /// <exception cref="InvalidDataException">They are malformed or exceed the limits.</exception>
     public async ValueTask<HeaderList> ReadHeadersAsync(CancellationToken cancellationToken)
     {
-        var (headers, sizeBytes) = (new HeaderList(), 0);
+        var headers = new HeaderList();
+        var sizeBytes = 0;
         while (await ReadLineAsync(cancellationToken) is not "" and var line)
         {
             headers.AddLine(line);

@@ -146,8 +146,9 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
         }
 
         byte[] corrected = [.. frame[..FrameHeadSize], .. block];
-        (corrected[0], corrected[1], corrected[2]) =
-            ((byte)(block.Length >> 16), (byte)(block.Length >> 8), (byte)block.Length);
+        corrected[0] = (byte)(block.Length >> 16);
+        corrected[1] = (byte)(block.Length >> 8);
+        corrected[2] = (byte)block.Length;
         frame = corrected;
         return true;
     }

@@ -96,7 +96,8 @@ internal static class HeaderBlock
                 if (Symbols.TryGetValue((bits, code), out var symbol))
                 {
                     text.Append(symbol);
-                    (code, bits) = (0, 0);
+                    code = 0;
+                    bits = 0;
                 }
                 else if (bits > 13)
                 {

@@ -25,7 +25,8 @@ internal static class StreamPipe
         TimeSpan? idleTimeout = null) =>
         RunAsync(async target =>
         {
-            var (buffer, total) = (new byte[1 << 16], 0L);
+            var buffer = new byte[1 << 16];
+            var total = 0L;
             while (await source.ReadAsync(buffer, cancellationToken).AsTask()
                 .WaitAsync(idleTimeout ?? Timeout.InfiniteTimeSpan, cancellationToken) is var count and > 0)
             {

@@ -43,7 +43,10 @@ internal sealed class AdmissionClient : IAsyncDisposable
     /// <exception cref="ArgumentException">A defaulter or validator is invalid.</exception>
     public AdmissionClient(Assembly assembly, ApiConnection connection, TextWriter output)
     {
-        (_assembly, _connection, _client, _output) = (assembly, connection, new(connection), output);
+        _assembly = assembly;
+        _connection = connection;
+        _client = new(connection);
+        _output = output;
         _handlers = AdmissionHandlers.Of(assembly);
         _name = Environment.GetEnvironmentVariable(PluginProtocol.HostVariable) is { Length: > 0 } hosted ? hosted
             : PluginRunner.NameOf(assembly) + PluginProtocol.DevelopmentSuffix;
@@ -208,7 +211,8 @@ internal sealed class AdmissionClient : IAsyncDisposable
         try
         {
             var call = JsonNode.Parse(line, null, ReviewOptions);
-            var (id, isMutating) = (call.Text("id"), call.Text("path") == "/mutate");
+            var id = call.Text("id");
+            var isMutating = call.Text("path") == "/mutate";
             var response = await Task.Run(() => _handlers.Review(call.At("review"), isMutating, _output))
                 .WaitAsync(HangTimeout, cancellationToken);
             await server.FetchAsync(HttpMethod.Post, $"{StreamPath}&id={id}",

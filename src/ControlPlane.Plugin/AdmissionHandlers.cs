@@ -162,7 +162,8 @@ internal sealed class AdmissionHandlers
         public override List<string> Validate(JsonObject document, JsonObject? old)
         {
             if (HasDefaulter) Default(document);
-            var (view, oldView) = (Read(document), old is null ? null : Read(old));
+            var view = Read(document);
+            var oldView = old is null ? null : Read(old);
             return [.. instances.OfType<IAdmissionValidator<T>>().SelectMany(one => one.Validate(view, oldView))];
         }
 

@@ -65,7 +65,8 @@ internal sealed class DefinitionInstaller(IResourceClient client, string plugin,
                     return await client.CreateAsync(key.Resource, null, Encode(marked), Write, cancellationToken);
                 }
 
-                var (current, patch) = (existing.ToDocument(), PatchFor(existing, desired));
+                var current = existing.ToDocument();
+                var patch = PatchFor(existing, desired);
                 if (current.Text("metadata", "annotations", OwnerAnnotation) == plugin)
                 {
                     return await client.PatchAsync(key, null, PatchKind.Merge, Encode(patch), Write, cancellationToken);

@@ -69,7 +69,8 @@ internal sealed record PluginDeclaration(JsonObject Document)
         {
             foreach (var kind in Document.Items(list))
             {
-                var (group, plural) = (kind.Text("group"), kind.Text("resource"));
+                var group = kind.Text("group");
+                var plural = kind.Text("resource");
                 // The subresources of a custom kind are unknown until its CRD is installed.
                 var isAbsent = subresource is "status" or "scale"
                     && KindTable.Served.TryFind(group, kind.Text("version"), plural, out var builtIn)

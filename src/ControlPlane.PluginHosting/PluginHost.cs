@@ -44,7 +44,8 @@ internal sealed class PluginHost : IController
 
     public PluginHost(ControllerContext context, PluginHostOptions options)
     {
-        (_context, _options) = (context, options);
+        _context = context;
+        _options = options;
         _secrets = context.Informers.For(Secret.Resource);
         _secrets.OnChange(change =>
         {

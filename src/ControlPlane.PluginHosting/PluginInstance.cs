@@ -34,7 +34,9 @@ internal sealed class PluginInstance
 
     public PluginInstance(PluginArchive archive, PluginHostOptions options, ControllerContext context)
     {
-        (_archive, _options, _context) = (archive, options, context);
+        _archive = archive;
+        _options = options;
+        _context = context;
         _log = new(context.Client, archive.Name, context.Time);
         _tasks = new(context.Logger, context.Time);
         _tasks.Run("plugin-process", stopping => Task.Run(() => RunAsync(stopping)));
@@ -75,7 +77,8 @@ internal sealed class PluginInstance
 
     private async Task RunInSandboxAsync(CancellationToken cancellationToken)
     {
-        var (name, revision) = (_archive.Name, _archive.Current);
+        var name = _archive.Name;
+        var revision = _archive.Current;
         // Before anything that can fail, so that no write skips admission and no earlier right remains.
         var account = revision.Declaration is null ? null
             : await PluginGrants.ApplyAsync(_context.Client, name, revision.Declaration, cancellationToken);
@@ -137,12 +140,17 @@ internal sealed class PluginInstance
     private async Task RefreshAsync(
         PluginSandbox sandbox, ServiceAccount account, Task keysChanged, CancellationToken cancellationToken)
     {
-        var (issuedFor, issuedAt) = (account.Metadata.Uid, _context.Time.GetUtcNow());
+        var issuedFor = account.Metadata.Uid;
+        var issuedAt = _context.Time.GetUtcNow();
         while (true)
         {
             await Task.WhenAny(keysChanged, PauseAsync(RefreshInterval, cancellationToken));
             if (cancellationToken.IsCancellationRequested) return;
-            if (keysChanged.IsCompleted) (keysChanged, issuedFor) = (_options.NextKeyChange(), "");
+            if (keysChanged.IsCompleted)
+            {
+                keysChanged = _options.NextKeyChange();
+                issuedFor = "";
+            }
 
             // A broken webhook can reject or delay these writes, and that must not let the token expire.
             await TryAsync("account", async () => account = await PluginGrants.ApplyAsync(
@@ -153,7 +161,8 @@ internal sealed class PluginInstance
             {
                 var tokenFile = sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
                 sandbox.Write("kubeconfig", KubeConfigFor(tokenFile));
-                (issuedFor, issuedAt) = (account.Metadata.Uid, now);
+                issuedFor = account.Metadata.Uid;
+                issuedAt = now;
                 return Task.CompletedTask;
             }, LogLevel.Warning);
         }

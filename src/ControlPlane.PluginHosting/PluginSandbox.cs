@@ -33,8 +33,12 @@ internal sealed class PluginSandbox : IAsyncDisposable
     private readonly int? _user;
     private ImmutableArray<string> _prefix = [];
 
-    private PluginSandbox(string root, int? user = null, FileStream? reservation = null) =>
-        (Root, _user, _reservation) = (root, user, reservation);
+    private PluginSandbox(string root, int? user = null, FileStream? reservation = null)
+    {
+        Root = root;
+        _user = user;
+        _reservation = reservation;
+    }
 
     /// <summary>The directory of everything that the plug-in reads. It is deleted on disposal.</summary>
     public string Root { get; }
@@ -177,7 +181,8 @@ internal sealed class PluginSandbox : IAsyncDisposable
     // The binary and .NET may be installed in a home directory. Copy what the plug-in's user cannot read.
     private async Task<string[]> ReachBinaryAsync()
     {
-        var (binary, application) = (Environment.ProcessPath!, AppContext.BaseDirectory);
+        var binary = Environment.ProcessPath!;
+        var application = AppContext.BaseDirectory;
         const string Assembly = "controlplane.dll";
         if (!File.Exists(Path.Combine(application, Assembly)))
         {

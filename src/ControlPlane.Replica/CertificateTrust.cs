@@ -28,7 +28,8 @@ public sealed class CertificateTrust(params X509Certificate2[] authorities)
     public Func<bool> RejectionOf(X509Certificate2 certificate)
     {
         // The certificate is disposed with its connection.
-        var (id, encoded) = (IdOf(certificate), certificate.RawData);
+        var id = IdOf(certificate);
+        var encoded = certificate.RawData;
         State? accepted = null;
         return () =>
         {

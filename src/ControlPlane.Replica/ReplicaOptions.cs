@@ -212,7 +212,8 @@ public sealed record PeerAddress(string Name, string Address)
 
     private static bool TrySplit(string address, out string host, out int port)
     {
-        (host, port) = ("", 0);
+        host = "";
+        port = 0;
         var colon = address.LastIndexOf(':');
         if (colon <= 0 || !int.TryParse(address.AsSpan(colon + 1), out port) || port is < 0 or > 65535) return false;
         host = address[..colon].Trim('[', ']');

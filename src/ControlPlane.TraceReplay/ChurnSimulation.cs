@@ -28,7 +28,9 @@ internal static class ChurnSimulation
         var population = load / mean;
         var random = new Random(seed);
         var running = new List<TracePlacement>();
-        var (leaving, requested, rejected) = (0.0, 0.0, 0.0);
+        var leaving = 0.0;
+        var requested = 0.0;
+        var rejected = 0.0;
         var count = (int)Math.Clamp(TurnoverCount * population, 2, int.MaxValue);
         var start = Stopwatch.GetTimestamp();
         for (var arrival = 0; arrival < count; arrival++)

@@ -10,8 +10,12 @@ internal static class CsvRecords
     /// <returns>The cells are null for a last record with an unclosed quote.</returns>
     public static IEnumerable<(int Line, string[]? Cells)> Split(string text, char delimiter)
     {
-        var (cells, cell) = (new List<string>(), new StringBuilder());
-        var (line, start, isQuoted, isCellStart) = (1, 1, false, true);
+        var cells = new List<string>();
+        var cell = new StringBuilder();
+        var line = 1;
+        var start = 1;
+        var isQuoted = false;
+        var isCellStart = true;
         for (var at = 0; at <= text.Length; at++)
         {
             var next = at < text.Length ? text[at] : '\n';

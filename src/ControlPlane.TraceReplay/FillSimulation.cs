@@ -30,7 +30,11 @@ internal sealed class FillSimulation
     private double _at100 = -1;
     private int _decisionCount;
 
-    private FillSimulation(Trace trace, PackingPolicy rule) => (_trace, _cluster) = (trace, new(trace.Nodes, rule));
+    private FillSimulation(Trace trace, PackingPolicy rule)
+    {
+        _trace = trace;
+        _cluster = new(trace.Nodes, rule);
+    }
 
     /// <param name="seed">Determines the arrival order.</param>
     /// <param name="windowMax">
@@ -50,7 +54,8 @@ internal sealed class FillSimulation
         var start = Stopwatch.GetTimestamp();
         var waiting = new Queue<(TracePod Pod, int Arrival)>();
         var arrived = new double[3];
-        var (arrivalCount, overtakenMax) = (0, 0);
+        var arrivalCount = 0;
+        var overtakenMax = 0;
         foreach (var pod in arrivals)
         {
             arrivalCount++;

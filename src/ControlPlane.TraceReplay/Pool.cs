@@ -31,14 +31,19 @@ internal sealed record Pool(
     {
         nodes = [.. nodes.OrderByDescending(node => node.GpuCount)
             .ThenByDescending(node => node.CpuMilli).ThenByDescending(node => node.MemoryMib)];
-        var (tooFew, enough) = (0, nodes.Count);
+        var tooFew = 0;
+        var enough = nodes.Count;
         var best = Simulate(nodes, teams, runs) ?? throw new TraceException(
             $"the {nodes.Count} nodes lack the capacity for the pods of {string.Join(", ", teams)}; "
                 + "add more nodes");
         while (enough - tooFew > 1)
         {
             var count = tooFew + ((enough - tooFew) / 2);
-            if (Simulate([.. nodes.Take(count)], teams, runs) is { } pool) (best, enough) = (pool, count);
+            if (Simulate([.. nodes.Take(count)], teams, runs) is { } pool)
+            {
+                best = pool;
+                enough = count;
+            }
             else tooFew = count;
         }
 

@@ -34,7 +34,8 @@ internal sealed class PoolChart
         var pools = panels.SelectMany(panel => panel.Pools).ToList();
         _teams = [.. pools.SelectMany(pool => pool.Teams).Distinct()];
         _scale = PlotHeight / Math.Max(1, panels.Max(panel => panel.Capacity));
-        (_first, _last) = (pools.Min(pool => pool.Steps[0].Time), pools.Max(pool => pool.Steps[^1].Time));
+        _first = pools.Min(pool => pool.Steps[0].Time);
+        _last = pools.Max(pool => pool.Steps[^1].Time);
     }
 
     /// <param name="panels">The panels, from top to bottom. All use the same scale.</param>
@@ -42,7 +43,8 @@ internal sealed class PoolChart
     public static string Draw(IReadOnlyList<PoolPanel> panels, string unit)
     {
         var chart = new PoolChart(panels);
-        var (width, height) = (PlotLeft + PlotWidth + LegendWidth, panels.Count * PanelHeight);
+        var width = PlotLeft + PlotWidth + LegendWidth;
+        var height = panels.Count * PanelHeight;
         chart.Add($"""<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" """);
         chart.Add($"""font-family="sans-serif" font-size="14"><rect width="100%" height="100%" fill="white"/>""");
         for (var index = 0; index < panels.Count; index++) chart.Add(panels[index], index * PanelHeight, unit);
@@ -82,7 +84,8 @@ internal sealed class PoolChart
     {
         for (var team = 0; team < _teams.Count; team++)
         {
-            var (left, top) = (PlotLeft + PlotWidth + 15, 35 + (team * 22));
+            var left = PlotLeft + PlotWidth + 15;
+            var top = 35 + (team * 22);
             Add($"""<rect x="{left}" y="{top}" width="14" height="14" fill="{ColorOf(_teams[team])}"/>""");
             var name = _teams[team].Length == 0 ? "(none)" : _teams[team];
             Add($"""<text x="{left + 20}" y="{top + 12}">{WebUtility.HtmlEncode(name)}</text>""");

@@ -49,7 +49,8 @@ internal sealed class PoolReport(IReadOnlyList<Pool> separate, Pool? shared, str
     // A pool's mean covers only its own time span. Its nodes count as idle for the rest of the trace.
     private static double UseOf(IReadOnlyList<Pool> pools)
     {
-        var (first, last) = (pools.Min(pool => pool.Steps[0].Time), pools.Max(pool => pool.Steps[^1].Time));
+        var first = pools.Min(pool => pool.Steps[0].Time);
+        var last = pools.Max(pool => pool.Steps[^1].Time);
         var length = Math.Max(1.0, (double)last - first);
         var area = pools.Sum(
             pool => pool.MeanUse * pool.Capacity * ((double)pool.Steps[^1].Time - pool.Steps[0].Time));

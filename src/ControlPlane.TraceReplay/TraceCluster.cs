@@ -91,7 +91,8 @@ internal sealed class TraceCluster
     public double FragmentationOf(IEnumerable<TracePod> pods, int resource)
     {
         var column = _resources[resource];
-        var (unusable, podCount) = (0.0, 0);
+        var unusable = 0.0;
+        var podCount = 0;
         foreach (var shape in pods.GroupBy(pod => pod with { Team = "" }))
         {
             var podClass = ClassOf(shape.Key);

@@ -49,7 +49,8 @@ internal static class UsageReplayChart
 
         foreach (var (index, (label, color, _)) in Bands.Index())
         {
-            var (left, top) = (Left + (index * 280), Top + Height + 35);
+            var left = Left + (index * 280);
+            var top = Top + Height + 35;
             Add($"""<rect x="{left}" y="{top}" width="14" height="14" fill="{color}"/>""");
             Add($"""<text x="{left + 20}" y="{top + 12}">{label}</text>""");
         }

@@ -25,7 +25,8 @@ internal sealed record UsageTrace(string Path, long[] Cpu, long[] Memory)
 
     private static UsageTrace Read(string path)
     {
-        var (cpu, memory) = (new List<long>(), new List<long>());
+        var cpu = new List<long>();
+        var memory = new List<long>();
         foreach (var (index, line) in CsvFile.ReadText(path).Split('\n').Index())
         {
             var cells = line.Split([' ', '\t', '\u00A0', ',', ';', '"', '%'], StringSplitOptions.RemoveEmptyEntries);

@@ -34,7 +34,8 @@ internal static class CommandTree
             Start here:
               controlplane dev --demo     # a whole cluster in one process, running a demo Job
             """);
-        var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());
+        var server = ServerCommand.Create();
+        var agent = AgentCommand.Create();
         root.Add(DevCommand.Create(terminal));
         root.Add(InitCommand.Create());
         root.Add(server);

@@ -64,7 +64,7 @@ public sealed class AgentRelayTests : IAsyncDisposable
 
         var api = _connections[leader];
         var rejected = api.FetchAsync(HttpMethod.Get, $"{pods}/p/log");
-        await SendAsync(new() { End = new(await NextLogAsync(), new(400, "BadRequest", "no such run")) });
+        await SendAsync(new() { End = new(await NextLogAsync(), new AgentRefusal(400, "BadRequest", "no such run")) });
         Assert.Equal("no such run", (await Assert.ThrowsAsync<ApiException>(() => rejected)).Message);
 
         var following = api.SendAsync(HttpMethod.Get, $"{pods}/p/log?follow=true");
@@ -117,7 +117,7 @@ public sealed class AgentRelayTests : IAsyncDisposable
         for (var number = 0; number < agentCount; number++)
         {
             var connection = Connect(0);
-            _agents.Add(new(new()
+            _agents.Add(new(new AgentOptions()
             {
                 Client = new HttpResourceClient(connection),
                 DataDirectory = _scratch[$"a{number}"],

@@ -173,7 +173,8 @@ public sealed partial class BackupDrillTests
     {
         var tools = Environment.GetEnvironmentVariable("KUBE_BIN");
         Assert.SkipUnless(Environment.IsPrivilegedProcess && tools is not null, "needs root and KUBE_BIN");
-        (_environment["PATH"], _environment["KUBECONFIG"]) = ($"{tools}:{_environment["PATH"]}", "s1/kubeconfig");
+        _environment["PATH"] = $"{tools}:{_environment["PATH"]}";
+        _environment["KUBECONFIG"] = "s1/kubeconfig";
         var lines = Guide("Set up the servers").Replace("-to backups", $"-to {location}").Split('\n');
         await RunAsync(lines[0]);
         var command = $"{lines[1]} --listen 127.0.0.1:{Scratch.FreePorts(1)[0]}";

@@ -129,8 +129,10 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
             + "-master.volumeSizeLimitMB=500 -volume.max=30 -filer.localSocket=filer.sock -s3.localSocket=s3.sock")
             .WaitForLineAsync("Start Seaweed S3 API Server", Timeout);
         await RunAsync("echo s3.bucket.create -name backups | weed shell -master=127.0.0.1:9333");
-        (_environment["AWS_ACCESS_KEY_ID"], _environment["AWS_SECRET_ACCESS_KEY"]) = ("drill", "secret");
-        (_environment["AWS_ENDPOINT_URL_S3"], _environment["AWS_SESSION_TOKEN"]) = ("http://127.0.0.1:8333", "");
+        _environment["AWS_ACCESS_KEY_ID"] = "drill";
+        _environment["AWS_SECRET_ACCESS_KEY"] = "secret";
+        _environment["AWS_ENDPOINT_URL_S3"] = "http://127.0.0.1:8333";
+        _environment["AWS_SESSION_TOKEN"] = "";
     }
 
     private async Task<string[]> ListAsync() =>

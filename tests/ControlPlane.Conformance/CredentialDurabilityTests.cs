@@ -50,7 +50,8 @@ public sealed class CredentialDurabilityTests : IDisposable
             }
             else if (Regex.Match(line, @"rename.*""(.+)"".*""(.+)""") is { Success: true, Groups: [_, var a, var b] })
             {
-                var (from, to) = (a.Value, b.Value);
+                var from = a.Value;
+                var to = b.Value;
                 string Moved(string one) => $"{one}/".StartsWith($"{from}/") ? to + one[from.Length..] : one;
                 synced = [.. synced.Where(one => one != to).Select(Moved)];
                 listed = [.. listed.Where(one => one != from && one != to).Select(Moved)];

@@ -58,7 +58,8 @@ public sealed class ImportTests
         await RunAsync("image", "load", "--data", "data", "app.tar");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
 
-        var (log, state) = ("from the image\n", "from the image\n");
+        var log = "from the image\n";
+        var state = "from the image\n";
         // The last one returns to the first, whose Job must run again.
         foreach (var version in (string[])["1", "2", "1"])
         {
@@ -66,7 +67,8 @@ public sealed class ImportTests
             await kubectl.OkWithInputAsync(await RunAsync("import", "compose.yaml"), "apply", "-f", "-");
             var rollout = await kubectl.RunAsync(["rollout", "status", "deploy/api", "--timeout=90s"], null, Timeout);
             if (rollout.ExitCode != 0) Assert.Fail(await kubectl.OkAsync("get", "pods,events"));
-            (log, state) = ($"{log}db {version}\nmigrate {version}\napi {version}\n", $"{state}api {version}\n");
+            log = $"{log}db {version}\nmigrate {version}\napi {version}\n";
+            state = $"{state}api {version}\n";
             Assert.Equal(log + state, await ExecAsync("cat", "/shared/log", "/state/seed"));
         }
 

@@ -106,7 +106,8 @@ public sealed class IngressRestartTests(ITestOutputHelper output)
             "POST / HTTP/1.1\r\nHost: echo.shop.test\r\nContent-Length: 5\r\n\r\nfr"u8.ToArray(), Token);
 
         // POSTs, because clients silently repeat a GET. Half of the workers use a new connection each time.
-        var (outcomes, isDone) = (new ConcurrentDictionary<string, int>(), false);
+        var outcomes = new ConcurrentDictionary<string, int>();
+        var isDone = false;
         var load = Task.WhenAll(Enumerable.Range(0, 4).Select(async worker =>
         {
             using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
@@ -140,7 +141,8 @@ public sealed class IngressRestartTests(ITestOutputHelper output)
     private static async Task<string> PostAsync(HttpClient http, IPEndPoint address, bool closes)
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, $"http://{address}");
-        (request.Headers.Host, request.Headers.ConnectionClose) = ("echo.shop.test", closes);
+        request.Headers.Host = "echo.shop.test";
+        request.Headers.ConnectionClose = closes;
         request.Headers.Add("X-Forwarded-For", "192.0.2.1");
         request.Content = new StringContent("from ");
         using var response = await http.SendAsync(request, Token);

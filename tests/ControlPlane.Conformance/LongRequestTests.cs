@@ -21,8 +21,9 @@ public sealed class LongRequestTests(DevServer server) : IClassFixture<DevServer
             SslOptions = { RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null },
         });
         using var request = new HttpRequestMessage(HttpMethod.Get, $"{server.Url}/api?a={new string('a', urlSize)}");
-        (request.Version, request.VersionPolicy) = (new(version), HttpVersionPolicy.RequestVersionExact);
-        request.Headers.Authorization = new("Bearer", new('a', tokenSize + 1));
+        request.Version = new(version);
+        request.VersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        request.Headers.Authorization = new("Bearer", new string('a', tokenSize + 1));
         using var response = await http.SendAsync(request, TestContext.Current.CancellationToken);
         Assert.Equal(expected, response.StatusCode);
     }

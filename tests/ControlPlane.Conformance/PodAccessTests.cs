@@ -116,7 +116,8 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
             metadata: {name: {{_name}} }
             spec: {selector: {app: {{_name}} }, ports: [{name: http, port: 80, targetPort: {{_port}} }]}
             """), "default");
-        var (service, node) = ($"/api/v1/namespaces/default/services/{_name}", $"/api/v1/nodes/{_pod.Spec.NodeName}");
+        var service = $"/api/v1/namespaces/default/services/{_name}";
+        var node = $"/api/v1/nodes/{_pod.Spec.NodeName}";
         await Eventually.BecomesAsync(
             () => _http.GetAsync($"{service}/proxy/"), response => response.IsSuccessStatusCode, Timeout);
         foreach (var target in (string[])[PodPath, $"{PodPath}:{_port}", $"{service}:80", $"{service}:http",
@@ -160,7 +161,8 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
         if (http.Request.Path == "/page")
         {
             var page = "<a href=\"/next\"><a href=\"http://127.0.0.1:9100/\">";
-            (http.Response.ContentType, http.Response.ContentLength) = ("text/html; charset=utf-8", page.Length);
+            http.Response.ContentType = "text/html; charset=utf-8";
+            http.Response.ContentLength = page.Length;
             await http.Response.WriteAsync(page);
             return;
         }
@@ -186,7 +188,8 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
     private static async Task<List<byte[]>> ReadAllAsync(WebSocket socket)
     {
         using var deadline = new CancellationTokenSource(Timeout);
-        var (messages, buffer) = (new List<byte[]>(), new byte[1 << 16]);
+        var messages = new List<byte[]>();
+        var buffer = new byte[1 << 16];
         for (var length = 0; ;)
         {
             var part = await socket.ReceiveAsync(buffer.AsMemory(length), deadline.Token);

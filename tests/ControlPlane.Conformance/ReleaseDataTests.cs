@@ -112,7 +112,8 @@ public sealed class ReleaseDataTests
     /// <summary>Reads each object that the release listed and compares its UID.</summary>
     private static async Task<List<ResourceObject>> RequireObjectsAsync(Scratch scratch, ApiConnection connection)
     {
-        var (client, discovery) = (new HttpResourceClient(connection), new ResourceDiscovery(connection));
+        var client = new HttpResourceClient(connection);
+        var discovery = new ResourceDiscovery(connection);
         var objects = new List<ResourceObject>();
         foreach (var listed in JsonNode.Parse(await File.ReadAllTextAsync(scratch["objects.json"]))!.AsArray())
         {

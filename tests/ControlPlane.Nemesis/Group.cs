@@ -19,7 +19,8 @@ internal sealed class Group : IDisposable
 
     public Group(Members members, Journal journal)
     {
-        (_members, _journal) = (members, journal);
+        _members = members;
+        _journal = journal;
         Clients = [.. Enumerable.Range(0, members.Count).Select(member => new MemberClient(members.ClientUrl(member)))];
         _current = [.. Enumerable.Range(0, members.FirstCount)];
         _spare = new(Enumerable.Range(members.FirstCount, members.Count - members.FirstCount));

@@ -19,7 +19,9 @@ internal sealed class Members : IAsyncDisposable
 
     private Members(ITarget target, Layout layout, string? faultLibrary)
     {
-        (Target, _layout, _faultLibrary) = (target, layout, faultLibrary);
+        Target = target;
+        _layout = layout;
+        _faultLibrary = faultLibrary;
         _processes = new BinaryProcess?[layout.Count];
         _joins = new IReadOnlyList<int>?[layout.Count];
         _isPaused = new bool[layout.Count];
@@ -86,7 +88,8 @@ internal sealed class Members : IAsyncDisposable
         var environment = new Dictionary<string, string> { ["DOTNET_TieredPGO"] = "0" };
         if (_faultLibrary is not null)
         {
-            (environment["LD_PRELOAD"], environment["NEMESIS_PAGE"]) = (_faultLibrary, _pages[member].Path);
+            environment["LD_PRELOAD"] = _faultLibrary;
+            environment["NEMESIS_PAGE"] = _pages[member].Path;
         }
 
         _processes[member] = BinaryProcess.Start(program, _layout.Scratch.DirectoryPath, environment, arguments);

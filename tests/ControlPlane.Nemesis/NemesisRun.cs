@@ -30,7 +30,9 @@ internal sealed class NemesisRun : IAsyncDisposable
 
     private NemesisRun(RunOptions options, Scratch scratch, Members members)
     {
-        (_options, _scratch, Members) = (options, scratch, members);
+        _options = options;
+        _scratch = scratch;
+        Members = members;
         Journal = new();
         Group = new(members, Journal);
         Runner = new(members, Group, new Random(options.Seed));

@@ -28,8 +28,10 @@ internal static class Program
     private static int WholeControlPlane(string[] words)
     {
         var arguments = new Arguments(words);
-        var (count, first) = (arguments.Count(200UL), arguments.Number("from", 1UL));
-        var (processes, isTwice) = (arguments.Number("processes", Environment.ProcessorCount), arguments.Has("twice"));
+        var count = arguments.Count(200UL);
+        var first = arguments.Number("from", 1UL);
+        var processes = arguments.Number("processes", Environment.ProcessorCount);
+        var isTwice = arguments.Has("twice");
         arguments.RejectOthers();
         return isTwice ? ControlRun.RunTwice(first, count) : ControlRun.Run(first, count, processes);
     }
@@ -50,7 +52,8 @@ internal static class Program
     private static int Seeds(string[] words)
     {
         var arguments = new Arguments(words);
-        var (count, first) = (arguments.Count(200UL), arguments.Number("from", 1UL));
+        var count = arguments.Count(200UL);
+        var first = arguments.Number("from", 1UL);
         var threads = arguments.Number("threads", Environment.ProcessorCount);
         arguments.RejectOthers();
         var clock = Stopwatch.StartNew();

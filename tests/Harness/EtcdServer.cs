@@ -12,7 +12,8 @@ public sealed class EtcdServer : IAsyncDisposable
     {
         _directory = directory;
         var ports = Scratch.FreePorts(2);
-        (_clientPort, _peerPort) = (ports[0], ports[1]);
+        _clientPort = ports[0];
+        _peerPort = ports[1];
     }
 
     /// <summary>The etcd binary on the PATH, or null if there is none.</summary>

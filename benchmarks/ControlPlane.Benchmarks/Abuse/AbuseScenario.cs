@@ -24,7 +24,9 @@ internal static class AbuseScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (only, asked, pki) = (arguments.Word("only", ""), arguments.Word("ask", ""), arguments.Word("pki", ""));
+        var only = arguments.Word("only", "");
+        var asked = arguments.Word("ask", "");
+        var pki = arguments.Word("pki", "");
         arguments.RejectOthers();
         if (asked.Length > 0) return await Bystander.RunClientAsync(asked, pki);
         using var scratch = new Scratch();

@@ -70,7 +70,8 @@ internal sealed class Bystander : IAsyncDisposable
         var slowest = output[_readLength..].Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Max(line => double.Parse(line, CultureInfo.InvariantCulture));
         var seen = (slowest, _peakBytes);
-        (_readLength, _peakBytes) = (output.Length, 0);
+        _readLength = output.Length;
+        _peakBytes = 0;
         return seen;
     }
 

@@ -23,8 +23,10 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (clients, span) = (arguments.Number("clients", 64), TimeSpan.FromSeconds(arguments.Number("seconds", 1)));
-        var (against, turns) = (arguments.Word("against", ""), arguments.Number("turns", 20));
+        var clients = arguments.Number("clients", 64);
+        var span = TimeSpan.FromSeconds(arguments.Number("seconds", 1));
+        var against = arguments.Word("against", "");
+        var turns = arguments.Number("turns", 20);
         var usesToken = arguments.Has("token");
         arguments.RejectOthers();
         using var scratch = new Scratch();
@@ -69,8 +71,9 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         var server = BinaryProcess.Start(
             program, directory, null, ["server", "--name", "s1", "--data", "data", "--listen", listen]);
         await server.WaitForLineAsync("Ready:", TimeSpan.FromSeconds(60));
-        var (url, pki) = ($"https://{listen}", $"{directory}/data/pki");
+        var url = $"https://{listen}";
+        var pki = $"{directory}/data/pki";
         var token = usesToken ? await LoadAccount.CreateTokenAsync(url, pki) : null;
-        return new(server, new(url, pki, clients, connectSecondsMax: 30, token), clients);
+        return new(server, new ApiConnection(url, pki, clients, connectSecondsMax: 30, token), clients);
     }
 }

@@ -77,7 +77,8 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
             // Reuse the OCI bundle that containerd created.
             var bundle = scratch["state/io.containerd.runtime.v2.task/benchmark/c0"];
             var settings = JsonNode.Parse(await File.ReadAllTextAsync($"{bundle}/config.json", stop))!;
-            (settings["root"]!["path"], settings["linux"]!["cgroupsPath"]) = ($"{bundle}/rootfs", "");
+            settings["root"]!["path"] = $"{bundle}/rootfs";
+            settings["linux"]!["cgroupsPath"] = "";
             await File.WriteAllTextAsync(scratch["config.json"], settings.ToJsonString(), stop);
             Console.WriteLine("runc: runc run, on files that are mounted, in an empty network");
             await OneByOneAsync(name => ShellAsync($"runc --root runc run -d {name} </dev/null >/dev/null 2>&1"));

@@ -24,8 +24,10 @@ internal static class DashboardScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (nodes, pods) = (arguments.Number("nodes", 5_000), arguments.Number("pods", 50_000));
-        var (viewers, span) = (arguments.Number("viewers", 30), TimeSpan.FromSeconds(arguments.Number("seconds", 20)));
+        var nodes = arguments.Number("nodes", 5_000);
+        var pods = arguments.Number("pods", 50_000);
+        var viewers = arguments.Number("viewers", 30);
+        var span = TimeSpan.FromSeconds(arguments.Number("seconds", 20));
         var chromium = arguments.Word("chromium", "/usr/bin/chromium");
         arguments.RejectOthers();
         using var scratch = new Scratch();
@@ -60,7 +62,8 @@ internal static class DashboardScenario
 
         async Task<double> CoresAsync()
         {
-            var (before, clock) = (group.Server(0).ProcessorTime(), Stopwatch.StartNew());
+            var before = group.Server(0).ProcessorTime();
+            var clock = Stopwatch.StartNew();
             await Task.Delay(span, stop);
             return (group.Server(0).ProcessorTime() - before) / clock.Elapsed;
         }

@@ -20,8 +20,10 @@ internal static class FrameworkScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (nodes, tasks) = (arguments.Number("nodes", 1000), arguments.Number("tasks", 20_000));
-        var (frameworks, queues) = (arguments.Number("frameworks", 500), arguments.Number("queues", 50));
+        var nodes = arguments.Number("nodes", 1000);
+        var tasks = arguments.Number("tasks", 20_000);
+        var frameworks = arguments.Number("frameworks", 500);
+        var queues = arguments.Number("queues", 50);
         var writers = arguments.Number("connections", 64);
         arguments.RejectOthers();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(10));
@@ -55,7 +57,9 @@ internal static class FrameworkScenario
         });
         using var done = CancellationTokenSource.CreateLinkedTokenSource(parallel.CancellationToken);
         parallel = new() { MaxDegreeOfParallelism = parallel.MaxDegreeOfParallelism, CancellationToken = done.Token };
-        var (clock, offerCount, lateCount) = (Stopwatch.StartNew(), 0, 0);
+        var clock = Stopwatch.StartNew();
+        var offerCount = 0;
+        var lateCount = 0;
         var launched = Added("/api/v1/pods").Take(tasks).CountAsync(done.Token).AsTask();
         var accepting = Parallel.ForEachAsync(Added($"{Api}/offers"), parallel, async (offer, stop) =>
         {
@@ -70,7 +74,8 @@ internal static class FrameworkScenario
             "spec":{"tasks":{{(tasks + number) / frameworks}},"resources":{{ScaleScenario.RequestsOf(number)}} } }
             """, stop));
         await await Task.WhenAny(launched, accepting);
-        var (count, time) = (await launched, clock.Elapsed);
+        var count = await launched;
+        var time = clock.Elapsed;
         await done.CancelAsync();
         await accepting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (count < tasks) throw new InvalidOperationException($"the watch ended after {count} tasks");
@@ -85,8 +90,10 @@ internal static class FrameworkScenario
 
     private static Task<HttpStatusCode> AcceptAsync(ApiConnection api, JsonElement offer, CancellationToken stop)
     {
-        var (metadata, spec) = (offer.GetProperty("metadata"), offer.GetProperty("spec"));
-        var (name, number) = (metadata.GetProperty("name"), int.Parse($"{spec.GetProperty("framework")}"[1..]));
+        var metadata = offer.GetProperty("metadata");
+        var spec = offer.GetProperty("spec");
+        var name = metadata.GetProperty("name");
+        var number = int.Parse($"{spec.GetProperty("framework")}"[1..]);
         var pods = Enumerable.Range(0, int.Parse($"{spec.GetProperty("resources").GetProperty("pods")}"))
             .Select(index => ScaleScenario.Pod($"{name}-{index}-", number, isApart: false));
         return api.PostAsync($"{Api}/namespaces/{metadata.GetProperty("namespace")}/offers/{name}/response",

@@ -22,11 +22,15 @@ internal static class IngressScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (seconds, connections) = (arguments.Number("seconds", 15), arguments.Number("connections", 64));
+        var seconds = arguments.Number("seconds", 15);
+        var connections = arguments.Number("connections", 64);
         arguments.RejectOthers();
         using var scratch = new Scratch();
         var ports = Scratch.FreePorts(5);
-        var (api, ingress, nginx, pods) = (ports[0], ports[1], ports[2], ports[3..]);
+        var api = ports[0];
+        var ingress = ports[1];
+        var nginx = ports[2];
+        var pods = ports[3..];
         await File.WriteAllTextAsync(scratch["web.yaml"], ManifestsFor(pods));
         await using var dev = BinaryProcess.Start(scratch.DirectoryPath, ($"dev --data data --apply web.yaml "
             + $"--listen 127.0.0.1:{api} --dashboard-listen 127.0.0.1:0 --ingress-listen 127.0.0.1:{ingress} "
@@ -47,7 +51,8 @@ internal static class IngressScenario
             try
             {
                 await proxy.WaitForLineAsync("start worker process", Timeout);
-                var (ours, theirs) = (await MeasureAsync("Ingress", ingress), await MeasureAsync("nginx", nginx));
+                var ours = await MeasureAsync("Ingress", ingress);
+                var theirs = await MeasureAsync("nginx", nginx);
                 Console.WriteLine($"ratio    {ours / theirs:0.00} ({connections} connections, {seconds} s each)");
             }
             finally

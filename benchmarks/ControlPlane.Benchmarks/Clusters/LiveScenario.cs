@@ -29,7 +29,8 @@ internal static class LiveScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (seconds, burst) = (arguments.Number("seconds", 2), arguments.Number("burst", 100));
+        var seconds = arguments.Number("seconds", 2);
+        var burst = arguments.Number("burst", 100);
         int[] counts = arguments.Number("clients", 0) is > 0 and var one ? [one] : [1, 100, 1000];
         arguments.RejectOthers();
         using var scratch = new Scratch();
@@ -70,7 +71,8 @@ internal static class LiveScenario
     {
         using var stop = new CancellationTokenSource();
         var latencies = Enumerable.Range(0, clientCount).Select(_ => new LatencyHistogram()).ToArray();
-        var (openCount, eventCount) = (0L, 0L);
+        var openCount = 0L;
+        var eventCount = 0L;
         var clients = latencies.Select(latency => Task.Run(() => follow(
             change =>
             {

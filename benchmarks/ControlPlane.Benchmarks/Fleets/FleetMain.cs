@@ -22,7 +22,8 @@ internal static class FleetMain
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (first, count) = (arguments.Number("first", 0), arguments.Number("count", 1));
+        var first = arguments.Number("first", 0);
+        var count = arguments.Number("count", 1);
         var servers = arguments.Word("servers", "").Split(',').Select(url => new Uri(url)).ToArray();
         var admin = KubeConfig.Load(arguments.Word("kubeconfig", "")).Resolve();
         var capacity = NodeCapacity.Parse($"pods={arguments.Number("pods", 32)}");
@@ -55,12 +56,16 @@ internal static class FleetMain
     private static async Task<(AgentHost, NetworkWatches)> StartAsync(
         int number, ClientConfig admin, NodeCapacity capacity, NetworkWatches? decoder)
     {
-        var (name, high, low, podCount) = ($"n{number}", number >> 8, number & 255, 0);
+        var name = $"n{number}";
+        var high = number >> 8;
+        var low = number & 255;
+        var podCount = 0;
         var directory = Directory.CreateDirectory(name).FullName;
         var connector = new AgentConnector(
             await NodeCredentials.JoinAsync(directory, new($"{name}-00000"), admin, TimeProvider.System, default),
             NullLogger.Instance);
-        var (options, addresses) = (connector.Options(directory), new Dictionary<string, string>());
+        var options = connector.Options(directory);
+        var addresses = new Dictionary<string, string>();
         var agent = new AgentHost(options with
         {
             NodeName = name,

@@ -34,8 +34,10 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (nodes, onEtcd) = (Math.Max(20, arguments.Number("nodes", 500)), arguments.Has("etcd"));
-        var (grace, rest) = (arguments.Number("grace", 40), arguments.Number("rest", 20));
+        var nodes = Math.Max(20, arguments.Number("nodes", 500));
+        var onEtcd = arguments.Has("etcd");
+        var grace = arguments.Number("grace", 40);
+        var rest = arguments.Number("rest", 20);
         arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var servers = await ServerGroup.StartAsync(
@@ -104,7 +106,10 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     {
         List<BinaryProcess> measured = [.. Running.Select(servers.Server)];
         if (servers.Etcd?.Process is { } etcd) measured.Add(etcd);
-        var (clock, cpu, agents, memory) = (Stopwatch.StartNew(), Cpu(measured), Cpu(fleet.Processes), Memory());
+        var clock = Stopwatch.StartNew();
+        var cpu = Cpu(measured);
+        var agents = Cpu(fleet.Processes);
+        var memory = Memory();
         await run();
         Console.WriteLine($"{name,-14}{clock.Elapsed.TotalSeconds,4:0} s; per {unit}: servers "
             + $"{(Cpu(measured) - cpu) / count:0.000} ms and {(Memory() - memory) / count / 1024:0.0} KiB, agents "
@@ -121,7 +126,8 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     {
         while (_deploymentCount < total)
         {
-            var (first, space) = (_deploymentCount, $"team-{_deploymentCount / DeploymentsPerNamespace}");
+            var first = _deploymentCount;
+            var space = $"team-{_deploymentCount / DeploymentsPerNamespace}";
             _deploymentCount = Math.Min(total, ((first / DeploymentsPerNamespace) + 1) * DeploymentsPerNamespace);
             await WaitAsync(async () => await fleet.ReadAsync() is var state
                 && state.Endpoints >= (_deploymentCount - RolloutCountMax) * Replicas ? null : $"{state}");
@@ -129,7 +135,8 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
             await CreateAsync("/api/v1/namespaces", $$"""{"metadata":{"name":"{{space}}"} }""");
             await Parallel.ForAsync(first, _deploymentCount, async (number, _) =>
             {
-                var (name, labels) = ($"app-{number}", $$"""{"app":"app-{{number}}"}""");
+                var name = $"app-{number}";
+                var labels = $$"""{"app":"app-{{number}}"}""";
                 await CreateAsync($"/api/v1/namespaces/{space}/services", $$"""
                     {"metadata":{"name":"{{name}}"},"spec":{"selector":{{labels}},"ports":[{"port":80}]} }
                     """);
@@ -152,7 +159,8 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
 
     private Task ConvergeAsync() => WaitAsync(async () =>
     {
-        var (state, pods) = (await fleet.ReadAsync(), _deploymentCount * Replicas);
+        var state = await fleet.ReadAsync();
+        var pods = _deploymentCount * Replicas;
         var pages = await Task.WhenAll(Running.Select(MetricsAsync));
         var streams = Array.ConvertAll(pages, page => page("controlplane_connected_nodes"));
         var watches = pages.Sum(page => page("controlplane_watchers"));
@@ -164,7 +172,8 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     /// <param name="check">Returns null when done, and otherwise the current state.</param>
     private async Task WaitAsync(Func<Task<string?>> check)
     {
-        var (clock, reportedAt) = (Stopwatch.StartNew(), TimeSpan.Zero);
+        var clock = Stopwatch.StartNew();
+        var reportedAt = TimeSpan.Zero;
         while (true)
         {
             string? state;

@@ -62,7 +62,8 @@ internal sealed class NetworkWatches
     private static async Task<long> ListAsync(ApiConnection connection, string path)
     {
         using var list = await connection.SendAsync(HttpMethod.Get, path);
-        var (body, head) = (await list.Content.ReadAsStreamAsync(), new byte[200]);
+        var body = await list.Content.ReadAsStreamAsync();
+        var head = new byte[200];
         var count = await body.ReadAtLeastAsync(head, head.Length, throwOnEndOfStream: false);
         await body.CopyToAsync(Stream.Null);
         using var text = new StreamReader(new GZipStream(new MemoryStream(head, 0, count), CompressionMode.Decompress));

@@ -13,7 +13,8 @@ internal static class Load
     public static async Task<LoadResult> RunAsync(int clients, TimeSpan duration, Func<int, long, ValueTask> operation)
     {
         var latencies = Enumerable.Range(0, clients).Select(_ => new LatencyHistogram()).ToArray();
-        var (allocated, collections) = (GC.GetTotalAllocatedBytes(), GC.CollectionCount(0));
+        var allocated = GC.GetTotalAllocatedBytes();
+        var collections = GC.CollectionCount(0);
         var clock = Stopwatch.StartNew();
         await Task.WhenAll(Enumerable.Range(0, clients).Select(client => Task.Run(async () =>
         {

@@ -13,8 +13,12 @@ internal sealed class DotNextMember : IMember
     private readonly WriteAheadLog _log;
     private readonly DictionaryStateMachine _state;
 
-    private DotNextMember(RaftCluster cluster, WriteAheadLog log, DictionaryStateMachine state) =>
-        (_cluster, _log, _state) = (cluster, log, state);
+    private DotNextMember(RaftCluster cluster, WriteAheadLog log, DictionaryStateMachine state)
+    {
+        _cluster = cluster;
+        _log = log;
+        _state = state;
+    }
 
     public bool IsLeader => !_cluster.LeadershipToken.IsCancellationRequested;
 

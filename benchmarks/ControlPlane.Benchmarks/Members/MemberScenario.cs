@@ -14,8 +14,10 @@ internal static class MemberScenario
         var arguments = new Arguments(words);
         var kind = arguments.OneOf("replica", "dotnext", "dotnext-durable");
         var work = arguments.OneOf("put", "get", "watch");
-        var (members, clients) = (arguments.Number("members", 3), arguments.Number("clients", 64));
-        var (warmUp, seconds) = (arguments.Number("warm-up", 3), arguments.Number("seconds", 10));
+        var members = arguments.Number("members", 3);
+        var clients = arguments.Number("clients", 64);
+        var warmUp = arguments.Number("warm-up", 3);
+        var seconds = arguments.Number("seconds", 10);
         var runs = arguments.Number("runs", 3);
         arguments.RejectOthers();
         using var scratch = new Scratch();

@@ -23,7 +23,8 @@ internal static class MixScenario
         Console.WriteLine($"{"",-12}  {"was requested",30}  {"churn at 90 % and 95 % load",30}");
         foreach (var (name, rule) in new[] { ("best fit", PackingPolicy.BestFit), ("controlplane", PackingPolicy.Prices) })
         {
-            var (fills, rejected) = (new List<FillResult>(), Loads.Select(_ => new List<double>()).ToArray());
+            var fills = new List<FillResult>();
+            var rejected = Loads.Select(_ => new List<double>()).ToArray();
             foreach (var seed in mixes)
             {
                 var trace = RandomMix.Of(seed);

@@ -21,13 +21,19 @@ internal static class RandomMix
         var memoryPerCpu = 4096 * Math.Exp((random.NextDouble() - 0.5) * 1.2);
         var spread = 0.3 + random.NextDouble();
         var arePowers = random.Next(2) == 0;
-        var (sizes, frequencies) = (new TracePod[sizeCount], new double[sizeCount]);
+        var sizes = new TracePod[sizeCount];
+        var frequencies = new double[sizeCount];
         for (var index = 0; index < sizeCount; index++)
         {
             var cpuMilli = 250 * Math.Exp(random.NextDouble() * 4.2);
             var deviation = random.NextDouble() + random.NextDouble() + random.NextDouble() - 1.5;
             var memoryMib = cpuMilli / 1000 * memoryPerCpu * Math.Exp(spread * deviation * 1.6);
-            if (arePowers) (cpuMilli, memoryMib) = (Power(cpuMilli, 250), Power(memoryMib, 256));
+            if (arePowers)
+            {
+                cpuMilli = Power(cpuMilli, 250);
+                memoryMib = Power(memoryMib, 256);
+            }
+
             sizes[index] = new((long)Math.Min(cpuMilli, 16_000), (long)Math.Min(memoryMib, 65_536), 0, "", "");
             frequencies[index] = 1 / (index + 1.0) / (0.5 + (cpuMilli / 4000));
         }

@@ -21,7 +21,10 @@ internal sealed class CappedNode : IAsyncDisposable
 
     public CappedNode(string name, string data, string kubeConfig, int limitMebibytes)
     {
-        (Name, _data, _kubeConfig, _limitMebibytes) = (name, data, kubeConfig, limitMebibytes);
+        Name = name;
+        _data = data;
+        _kubeConfig = kubeConfig;
+        _limitMebibytes = limitMebibytes;
         Directory.CreateDirectory($"{_cgroup}/agent");
         File.WriteAllText($"{_cgroup}/{(IsV2 ? "memory.max" : "memory.limit_in_bytes")}", $"{limitMebibytes}M");
         var swap = $"{_cgroup}/{(IsV2 ? "memory.swap.max" : "memory.swappiness")}";

@@ -55,7 +55,9 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds,
         await LoadUntilAsync(
             cluster.UntilAsync(node, "none borrows", pods => !pods.Exists(ReclaimCluster.IsBorrowing)));
         var fullOff = await MeasureAsync(node, "off", 1);
-        var (work, low, full) = (lowOn.Work / lowOff.Work, lowOn.P99 / lowOff.P99, fullOn.P99 / fullOff.P99);
+        var work = lowOn.Work / lowOff.Work;
+        var low = lowOn.P99 / lowOff.P99;
+        var full = fullOn.P99 / fullOff.P99;
         Console.WriteLine($"on / off: batch work {work:f2}, p99 {low:f2}, p99 after the jump {full:f2}");
         return work >= 2 && low <= 1.25 && full <= 1.25;
     }
@@ -75,10 +77,12 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds,
     {
         long WorkDone() => node.Logs.Sum(log => new FileInfo(log).Length);
         async Task<int> BorrowersAsync() => (await cluster.PodsOnAsync(node)).Count(ReclaimCluster.IsBorrowing);
-        var (borrowers, before) = (await BorrowersAsync(), WorkDone());
+        var borrowers = await BorrowersAsync();
+        var before = WorkDone();
         var latencies = await LoadAsync(load, seconds);
         var work = (double)(WorkDone() - before) / seconds;
-        var (p50, p99) = (1000 * latencies[latencies.Length / 2], 1000 * latencies[latencies.Length * 99 / 100]);
+        var p50 = 1000 * latencies[latencies.Length / 2];
+        var p99 = 1000 * latencies[latencies.Length * 99 / 100];
         using var history = await cluster.Api.GetAsync(
             $"{UsageHistoryReport.Path}?namespace=default&sinceSeconds={seconds - 2}", default);
         var milli = history.Deserialize(UsageHistoryJson.Default.UsageHistoryReport)!.Series.Single().Samples
@@ -94,7 +98,9 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds,
     private async Task<double[]> LoadAsync(double load, int durationSeconds)
     {
         var rate = load * ServiceMilli / 1000 / _requestSeconds;
-        var (latencies, next, start) = (new double[(int)(rate * durationSeconds)], -1, Stopwatch.GetTimestamp());
+        var latencies = new double[(int)(rate * durationSeconds)];
+        var next = -1;
+        var start = Stopwatch.GetTimestamp();
         await Task.WhenAll(Enumerable.Range(0, 8 * Environment.ProcessorCount).Select(_ => Task.Factory.StartNew(
             Send, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
         Array.Sort(latencies);

@@ -61,9 +61,11 @@ internal static class MemoryScenario
     private static TimeSpan? Grow(CappedNode node, int port)
     {
         // A hypervisor can take back free pages within seconds, and then needs longer than the target to supply them.
-        var (cold, warm) = (AllocateOnHost(), AllocateOnHost());
+        var cold = AllocateOnHost();
+        var warm = AllocateOnHost();
         Console.WriteLine($"{"outside any pod",-15} the allocation takes {cold:f2} s, and {warm:f2} s when repeated");
-        var (used, clock) = (node.UsedMebibytes, Stopwatch.StartNew());
+        var used = node.UsedMebibytes;
+        var clock = Stopwatch.StartNew();
         TimeSpan? took = ReclaimCluster.Exchange(port, []) > 0 ? clock.Elapsed : null;
         Console.WriteLine($"{node.Name,-15} {used} of {NodeMebibytes} MiB in use; the service "
             + (took is null ? "was killed" : $"grew to {ServiceMebibytes} MiB in {took.Value.TotalSeconds:f2} s"));

@@ -21,7 +21,7 @@ public class DecisionBenchmarks
 
     private readonly (PodClass Class, int Row)[] _running = new (PodClass, int)[NodeCount * PodsPerNode];
     private NodeTable _table = new();
-    private QueueTree _queues = new(new(), []);
+    private QueueTree _queues = new(new NodeTable(), []);
     private QueueBacklog[][] _lines = [];
     private NodePacking? _packing;
     private int _oldest;
@@ -43,7 +43,9 @@ public class DecisionBenchmarks
         var random = new Random(1);
         _table = new NodeTable();
         _queues = new(_table, [new("default")]);
-        var (cpu, memory, pods) = (_table.ResourceId("cpu"), _table.ResourceId("memory"), _table.ResourceId("pods"));
+        var cpu = _table.ResourceId("cpu");
+        var memory = _table.ResourceId("memory");
+        var pods = _table.ResourceId("pods");
         for (var node = 0; node < NodeCount; node++)
         {
             _table.Set(new NodeAttributes($"node-{node:d5}", ImmutableDictionary<string, string>.Empty, [], false),

@@ -14,7 +14,8 @@ internal static class EvictionScenario
     public static int Run(string[] words)
     {
         var arguments = new Arguments(words);
-        var (nodeCount, podCount) = (arguments.Number("nodes", 5000), arguments.Number("pods", 2000));
+        var nodeCount = arguments.Number("nodes", 5000);
+        var podCount = arguments.Number("pods", 2000);
         arguments.RejectOthers();
         Console.WriteLine($"{nodeCount} full nodes with {PodsPerNode} pods each, {podCount} higher-priority pods; "
             + "pods nominated per second, excluding the termination of the victims");
@@ -29,7 +30,9 @@ internal static class EvictionScenario
             state.Refresh();
             state.Place(1000);
             var chooser = new VictimSelector(TimeProvider.System);
-            var (start, count, victimCount) = (Stopwatch.GetTimestamp(), 0, 0);
+            var start = Stopwatch.GetTimestamp();
+            var count = 0;
+            var victimCount = 0;
             do
             {
                 foreach (var freed in chooser.Choose(state))

@@ -16,7 +16,8 @@ internal static class GangScenario
     public static int Run(string[] words)
     {
         var arguments = new Arguments(words);
-        var (nodeCount, podCount) = (arguments.Number("nodes", 50_000), arguments.Number("pods", 10_000));
+        var nodeCount = arguments.Number("nodes", 50_000);
+        var podCount = arguments.Number("pods", 10_000);
         arguments.RejectOthers();
         for (var run = 0; run < 3; run++)
         {

@@ -34,7 +34,8 @@ public class KernelBenchmarks
         ];
         for (var column = 0; column < columns.Length; column++)
         {
-            (_free[column], _shortFree[column]) = (columns[column].Exact, columns[column].Coarse);
+            _free[column] = columns[column].Exact;
+            _shortFree[column] = columns[column].Coarse;
         }
 
         _eligible = new byte[length / 8];

@@ -18,7 +18,7 @@ public class NeighborBenchmarks
     private const int NodeCount = 5_000;
 
     private NodeTable _table = new();
-    private QueueTree _queues = new(new(), []);
+    private QueueTree _queues = new(new NodeTable(), []);
     private QueueBacklog _alone = new(null!, []);
     private QueueBacklog _spread = new(null!, []);
     private QueueBacklog _near = new(null!, []);
@@ -28,15 +28,18 @@ public class NeighborBenchmarks
     {
         _table = new NodeTable();
         _queues = new(_table, [new("default")]);
-        var (cpu, pods) = (_table.ResourceId("cpu"), _table.ResourceId("pods"));
+        var cpu = _table.ResourceId("cpu");
+        var pods = _table.ResourceId("pods");
         for (var node = 0; node < NodeCount; node++)
         {
             var labels = ImmutableDictionary<string, string>.Empty.Add("zone", $"{node % 5}").Add("host", $"{node}");
             _table.Set(new NodeAttributes($"node-{node:d5}", labels, [], false), [new(cpu, 4000), new(pods, 110)]);
         }
 
-        var (host, zone) = (_table.TopologyOf("host"), _table.TopologyOf("zone"));
-        var (all, same) = (new NodeFilter(_table, _ => true), new PodSet());
+        var host = _table.TopologyOf("host");
+        var zone = _table.TopologyOf("zone");
+        var all = new NodeFilter(_table, _ => true);
+        var same = new PodSet();
         _alone = Line(new() { Sets = [same], Rules = [new AntiAffinityRule(same, host, isFromExistingPods: false)] });
         _spread = Line(new() { Sets = [same], Rules = [new SpreadRule(same, zone, all, 1, 1, isMember: true)] });
         _near = Line(new() { Sets = [same], PodPreferences = [new(same, zone, 1)] });

@@ -20,7 +20,7 @@ public class RoundBenchmarks
     private const int ClassCount = 16;
 
     private NodeTable _table = new();
-    private QueueTree _queues = new(new(), []);
+    private QueueTree _queues = new(new NodeTable(), []);
     private QueueBacklog[] _jobs = [];
     private QueueBacklog[] _mixed = [];
 
@@ -30,7 +30,9 @@ public class RoundBenchmarks
         var random = new Random(1);
         _table = new NodeTable();
         _queues = new(_table, [new("default")]);
-        var (cpu, memory, pods) = (_table.ResourceId("cpu"), _table.ResourceId("memory"), _table.ResourceId("pods"));
+        var cpu = _table.ResourceId("cpu");
+        var memory = _table.ResourceId("memory");
+        var pods = _table.ResourceId("pods");
         for (var node = 0; node < NodeCount; node++)
         {
             var size = 1 << (node % 3);

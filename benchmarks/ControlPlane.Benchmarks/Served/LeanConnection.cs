@@ -34,7 +34,8 @@ internal sealed class LeanConnection : IAsyncDisposable
 
     private LeanConnection(Socket socket, string authority)
     {
-        (_socket, _authority) = (socket, authority);
+        _socket = socket;
+        _authority = authority;
         Queue("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
         Span<byte> settings = stackalloc byte[6];
         BinaryPrimitives.WriteUInt16BigEndian(settings, 4);
@@ -143,7 +144,8 @@ internal sealed class LeanConnection : IAsyncDisposable
 
     private void HandleFrame(ReadOnlySpan<byte> frame)
     {
-        var (type, flags) = ((FrameType)frame[3], frame[4]);
+        var type = (FrameType)frame[3];
+        var flags = frame[4];
         var stream = BinaryPrimitives.ReadInt32BigEndian(frame[5..]) & int.MaxValue;
         var payload = frame[FrameHeaderSizeBytes..];
         switch (type)
@@ -172,7 +174,8 @@ internal sealed class LeanConnection : IAsyncDisposable
         lock (_gate)
         {
             ref var slot = ref _calls[stream / 2 % SlotCount];
-            (ended, slot) = (slot, null);
+            ended = slot;
+            slot = null;
         }
 
         ended?.Complete(succeeded: type != FrameType.ResetStream && ended.HasMessage);
@@ -209,7 +212,8 @@ internal sealed class LeanConnection : IAsyncDisposable
     {
         var header = _outgoing.AsSpan(_outgoingCount);
         BinaryPrimitives.WriteInt32BigEndian(header, length << 8);
-        (header[3], header[4]) = ((byte)type, flags);
+        header[3] = (byte)type;
+        header[4] = flags;
         BinaryPrimitives.WriteInt32BigEndian(header[5..], stream);
         _outgoingCount += FrameHeaderSizeBytes;
     }

@@ -16,7 +16,8 @@ internal sealed class ServedGroup : IAsyncDisposable
 
     private ServedGroup(ServedStore store, ServedLayout layout)
     {
-        (_store, _layout) = (store, layout);
+        _store = store;
+        _layout = layout;
         _members = new BinaryProcess?[layout.MemberCount];
         Clients =
             [.. Enumerable.Range(0, layout.MemberCount).Select(member => new ServedClient(layout.ClientUrl(member)))];

@@ -16,8 +16,10 @@ internal static class ServedScenario
         var store = arguments.OneOf("controlplane", "etcd") == "etcd" ? ServedStore.Etcd
             ?? throw new InvalidOperationException("etcd is not installed") : ServedStore.ControlPlane;
         var work = arguments.OneOf("put", "get", "watch");
-        var (clients, seconds) = (arguments.Number("clients", 64), arguments.Number("seconds", 5));
-        var (members, runs) = (arguments.Number("members", 3), arguments.Number("runs", 3));
+        var clients = arguments.Number("clients", 64);
+        var seconds = arguments.Number("seconds", 5);
+        var members = arguments.Number("members", 3);
+        var runs = arguments.Number("runs", 3);
         arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServedGroup.StartAsync(store, members, scratch);

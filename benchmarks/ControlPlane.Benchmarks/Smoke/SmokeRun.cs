@@ -91,7 +91,8 @@ internal static class SmokeRun
             if (!isCounted) return (result, 0, TimeSpan.Zero);
             // Run again on the same state, now that buffers have grown. Use the minimum of a few runs, because on a
             // busy host the runtime sometimes allocates on this thread.
-            var (least, fastest) = (long.MaxValue, TimeSpan.MaxValue);
+            var least = long.MaxValue;
+            var fastest = TimeSpan.MaxValue;
             for (var count = 0; count < CountedRuns; count++)
             {
                 var clock = Stopwatch.StartNew();

@@ -18,8 +18,10 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
         var arguments = new Arguments(words);
         var part = arguments.OneOf("all", "idle", "api", "watch", "pods", "store");
         var table = new VersusTable(Math.Max(1, arguments.Number("turns", 5)));
-        var (nodes, pods) = (arguments.Number("nodes", 5000), arguments.Number("pods", 2000));
-        var (isAlone, chart) = (arguments.Has("alone"), arguments.Word("chart", ""));
+        var nodes = arguments.Number("nodes", 5000);
+        var pods = arguments.Number("pods", 2000);
+        var isAlone = arguments.Has("alone");
+        var chart = arguments.Word("chart", "");
         arguments.RejectOthers();
         var kubernetes = isAlone ? null : Environment.GetEnvironmentVariable("KUBE_BIN");
         if (!isAlone && (!File.Exists($"{kubernetes}/kube-apiserver") || ServedStore.Etcd is null))
@@ -93,7 +95,8 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
         {
             using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(10));
             await WaitUntilIdleAsync(contenders, timeout.Token);
-            var (before, clock) = (cluster.Contender.ProcessorTime(), Stopwatch.StartNew());
+            var before = cluster.Contender.ProcessorTime();
+            var clock = Stopwatch.StartNew();
             await ScaleScenario.CreateAndBindAsync(
                 cluster.Api, $"p{turn}-", podCount, Contender.ClientCount, false, null, timeout.Token);
             var cpu = cluster.Contender.ProcessorTime() - before;

@@ -45,7 +45,8 @@ internal sealed class VersusTable(int turnCount)
     public string ToSvg()
     {
         const int Left = 350, BarWidthMax = 350, RowHeight = 26, Top = 40;
-        var (scale, bottom) = (BarWidthMax / _ratios.Max(row => row.Ratio), Top + (_ratios.Count * RowHeight));
+        var scale = BarWidthMax / _ratios.Max(row => row.Ratio);
+        var bottom = Top + (_ratios.Count * RowHeight);
         var svg = new StringBuilder($"""
             <svg xmlns="http://www.w3.org/2000/svg" width="760" height="{bottom + 10}" font-family="sans-serif"
               font-size="13"><rect width="100%" height="100%" fill="white"/>
@@ -54,7 +55,9 @@ internal sealed class VersusTable(int turnCount)
             """);
         foreach (var (index, (name, ratio)) in _ratios.Index())
         {
-            var (y, width, color) = (Top + (index * RowHeight), ratio * scale, ratio < 1 ? "#c2410c" : "#2563eb");
+            var y = Top + (index * RowHeight);
+            var width = ratio * scale;
+            var color = ratio < 1 ? "#c2410c" : "#2563eb";
             svg.AppendLine($"""
                 <text x="{Left - 8}" y="{y + 14}" text-anchor="end">{name}</text>
                 <rect x="{Left}" y="{y}" width="{width:0}" height="18" fill="{color}"/>

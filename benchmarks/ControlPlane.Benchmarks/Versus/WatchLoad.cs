@@ -22,7 +22,9 @@ internal static class WatchLoad
             .Select(one => one.OpenHttp2Async($"{Path}?watch=1&resourceVersion={revision}", timeout.Token)));
         var sentAt = new long[seconds * EventsPerSecond];
         var reading = Task.WhenAll(watches.Select(watch => ReadAsync(watch, sentAt, timeout.Token)));
-        var (before, clock, writes) = (contender.ProcessorTime(), Stopwatch.StartNew(), new List<Task>());
+        var before = contender.ProcessorTime();
+        var clock = Stopwatch.StartNew();
+        var writes = new List<Task>();
         for (var number = 0; number < sentAt.Length; number++)
         {
             var wait = TimeSpan.FromSeconds((double)number / EventsPerSecond) - clock.Elapsed;
@@ -51,7 +53,8 @@ internal static class WatchLoad
     private static async Task<LatencyHistogram> ReadAsync(
         HttpResponseMessage watch, long[] sentAt, CancellationToken cancellationToken)
     {
-        var (latencies, buffer) = (new LatencyHistogram(), new byte[16 * 1024]);
+        var latencies = new LatencyHistogram();
+        var buffer = new byte[16 * 1024];
         var body = await watch.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(cancellationToken);
         while (latencies.Count < sentAt.Length)
         {

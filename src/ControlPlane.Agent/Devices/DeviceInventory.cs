@@ -45,7 +45,9 @@ internal sealed partial class DeviceInventory : IPluginHandler
 
     public DeviceInventory(string data, TaskSupervisor tasks, TimeProvider time)
     {
-        (_tasks, _time, _startedAt) = (tasks, time, time.GetUtcNow());
+        _tasks = tasks;
+        _time = time;
+        _startedAt = time.GetUtcNow();
         _namesFile = Path.Combine(data, "device-resources");
         foreach (var name in File.Exists(_namesFile) ? File.ReadAllLines(_namesFile) : []) _endpoints[name] = null;
     }

@@ -35,7 +35,9 @@ internal sealed class ControlGroup
     /// <param name="isRevocable">Whether it belongs to a borrower, which runs in the idle CPU class.</param>
     public ControlGroup(string name, string root = HostRoot, bool isRevocable = false)
     {
-        (_root, _parent, _name) = (root, isRevocable ? RevocableParent : Parent, name);
+        _root = root;
+        _parent = isRevocable ? RevocableParent : Parent;
+        _name = name;
         _isV2 = File.Exists(Path.Combine(root, "cgroup.controllers"));
     }
 
@@ -231,7 +233,8 @@ internal sealed class ControlGroup
     {
         Write("cpu", _isV2 ? "cpu.weight" : "cpu.shares", Format(_isV2 ? limits.CpuWeight : limits.CpuShares));
         if (limits.CpuQuotaMicroseconds == 0) return;
-        var (quota, period) = (Format(limits.CpuQuotaMicroseconds), Format(CgroupLimits.PeriodMicroseconds));
+        var quota = Format(limits.CpuQuotaMicroseconds);
+        var period = Format(CgroupLimits.PeriodMicroseconds);
         if (_isV2) Write("cpu", "cpu.max", $"{quota} {period}");
         else
         {

@@ -31,7 +31,8 @@ internal static partial class ProjectQuota
             using var file = Open(directory);
             if (file is null || ProjectOf(file) != 0) return;
             if (Directory.EnumerateFileSystemEntries(directory).Any()) return;
-            var (id, quota) = (0, new long[QuotaWords]);
+            var id = 0;
+            var quota = new long[QuotaWords];
             do id = RandomNumberGenerator.GetInt32(IdMin, int.MaxValue);
             while (Syscall(QuotaControlFd, file, GetQuota, id, quota) == 0 && quota[InodesWord] > 0);
             SetProject(file, id);
@@ -58,7 +59,8 @@ internal static partial class ProjectQuota
         using var file = Open(directory);
         if (file is null || ProjectOf(file) is not (>= IdMin and var id)) return;
         var quota = new long[QuotaWords];
-        (quota[LimitWord], quota[ValidWord]) = ((Math.Min(sizeBytes, 1L << 60) + 1023) / 1024, BlockLimitsValid);
+        quota[LimitWord] = (Math.Min(sizeBytes, 1L << 60) + 1023) / 1024;
+        quota[ValidWord] = BlockLimitsValid;
         Check(Syscall(QuotaControlFd, file, SetQuota, id, quota));
     }
 
@@ -88,7 +90,8 @@ internal static partial class ProjectQuota
     private static void SetProject(SafeFileHandle file, int id)
     {
         var attributes = AttributesOf(file);
-        (attributes[FlagsWord], attributes[ProjectWord]) = (attributes[FlagsWord] | InheritFlag, id);
+        attributes[FlagsWord] = attributes[FlagsWord] | InheritFlag;
+        attributes[ProjectWord] = id;
         Check(Control(file, SetAttributes, attributes));
     }
 

@@ -36,7 +36,8 @@ internal sealed class CriLogWriter(string path, string cursorPath, TimeProvider 
         using var cursor = Open(cursorPath);
         Span<long> saved = [0, 0];
         RandomAccess.Read(cursor, MemoryMarshal.AsBytes(saved), 0);
-        var (input, output) = (new byte[Math.Clamp(length - saved[0], 0, BatchBytes)], new ArrayBufferWriter<byte>());
+        var input = new byte[Math.Clamp(length - saved[0], 0, BatchBytes)];
+        var output = new ArrayBufferWriter<byte>();
         for (var batch = 0; batch < BatchCountMax; batch++)
         {
             if (saved[1] >= fileBytesMax && File.Exists(path) && !TryRotate()) return false;
@@ -65,7 +66,8 @@ internal sealed class CriLogWriter(string path, string cursorPath, TimeProvider 
             }
 
             RandomAccess.Write(file, output.WrittenSpan, saved[1]);
-            (saved[0], saved[1]) = (saved[0] + count, saved[1] + output.WrittenCount);
+            saved[0] += count;
+            saved[1] += output.WrittenCount;
             RandomAccess.Write(cursor, MemoryMarshal.AsBytes(saved), 0);
         }
 
@@ -79,7 +81,10 @@ internal sealed class CriLogWriter(string path, string cursorPath, TimeProvider 
     private int Format(
         LogSource source, long offset, ReadOnlySpan<byte> bytes, bool isLast, ArrayBufferWriter<byte> output)
     {
-        var (done, isIndexed, stampedAt, stamp) = (0, true, default(DateTimeOffset?), Array.Empty<byte>());
+        var done = 0;
+        var isIndexed = true;
+        DateTimeOffset? stampedAt = null;
+        var stamp = Array.Empty<byte>();
         var isStderr = source.Stderr?.Read(offset, bytes.Length);
         while (done < bytes.Length)
         {

@@ -87,7 +87,8 @@ internal sealed record LogDirectory(string Data, string Root)
             File.Delete(file);
         }
 
-        var (path, link) = ($"{runs}/{attempt}.log", LinkOf(pod, container, attempt));
+        var path = $"{runs}/{attempt}.log";
+        var link = LinkOf(pod, container, attempt);
         File.AppendAllBytes(path, []);
         if (!File.Exists(link)) File.CreateSymbolicLink(link, path);
         return new(path, $"{cursors}/{container}.{attempt}", time);

@@ -123,7 +123,8 @@ internal static class LogReader
     // Timestamps never decrease, so binary search for the first byte that is recent enough.
     private static long FirstAtOrAfter(LogSource source, long start, DateTimeOffset since, DateTimeOffset now)
     {
-        var (low, high) = (start, source.Length);
+        var low = start;
+        var high = source.Length;
         while (low < high)
         {
             var middle = low + ((high - low) / 2);

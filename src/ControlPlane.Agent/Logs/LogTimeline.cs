@@ -30,7 +30,8 @@ internal static class LogTimeline
     /// </summary>
     public static DateTimeOffset? TimeOf(ReadOnlySpan<byte> records, long offset)
     {
-        var (low, high) = (0, records.Length / RecordSizeBytes);
+        var low = 0;
+        var high = records.Length / RecordSizeBytes;
         while (low < high)
         {
             var middle = (low + high) / 2;

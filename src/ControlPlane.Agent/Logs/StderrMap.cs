@@ -22,7 +22,8 @@ internal sealed class StderrMap(SafeFileHandle file) : IDisposable
     public void Mark(long offset, List<Range> ranges)
     {
         if (ranges.Count == 0) return;
-        var (bytes, shift) = (Load(offset, ranges[^1].End.Value), (int)(offset % 8));
+        var bytes = Load(offset, ranges[^1].End.Value);
+        var shift = (int)(offset % 8);
         foreach (var range in ranges)
         {
             for (var bit = shift + range.Start.Value; bit < shift + range.End.Value; bit++)

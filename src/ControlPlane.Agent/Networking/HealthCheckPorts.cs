@@ -21,7 +21,8 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
         IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
     {
         var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
-        var (problems, unused) = (new List<NetworkWarning<Service>>(), _listeners.Keys.ToHashSet());
+        var problems = new List<NetworkWarning<Service>>();
+        var unused = _listeners.Keys.ToHashSet();
         foreach (var service in services)
         {
             if (service is not { IsProxied: true, Spec.HealthCheckNodePort: > 0 and <= 65_535 and var port }) continue;
@@ -29,7 +30,7 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
             try
             {
                 if (unused.Remove(port)) _listeners[port].Response = response;
-                else _listeners[port] = new(new(address, port), response, time);
+                else _listeners[port] = new(new IPEndPoint(address, port), response, time);
             }
             catch (SocketException error)
             {
@@ -75,7 +76,8 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
 
         public Listener(IPEndPoint endpoint, byte[] response, TimeProvider time)
         {
-            (Response, _limiter) = (response, new(ClientsMax, time, _stopping.Token));
+            Response = response;
+            _limiter = new(ClientsMax, time, _stopping.Token);
             _socket = PortGuard.Bind(endpoint, SocketType.Stream);
             _socket.Listen();
             _serving = Task.Run(() => _limiter.AcceptLoopAsync(AcceptAsync));

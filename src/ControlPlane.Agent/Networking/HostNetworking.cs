@@ -46,7 +46,7 @@ internal sealed class HostNetworking(
 
     public IPAddress NodeAddress { get; } = nodeAddress;
 
-    public NodeBudgets Budgets { get; } = new(new(data));
+    public NodeBudgets Budgets { get; } = new(new NetworkCache(data));
 
     public NetworkCache Cache => _cache;
 

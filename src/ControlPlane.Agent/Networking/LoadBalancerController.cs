@@ -37,7 +37,8 @@ internal sealed class LoadBalancerController(
             // Until the first LoadBalancer exists, this is the only watch.
             var services = group.Watch(CompactQuery.LoadBalancers);
             if (!network.HasCachedLoadBalancers) await group.WaitAsync(null, cancellationToken);
-            var (switches, nodes) = (group.Watch(ClusterFeature.Key), group.Watch(_node));
+            var switches = group.Watch(ClusterFeature.Key);
+            var nodes = group.Watch(_node);
             var slices = group.Watch(CompactQuery.EndpointSlices, isRelevant: change =>
                 services.Cache.InNamespace(change.Latest.Namespace!).Any());
             await group.WhenSynced(cancellationToken);
@@ -51,7 +52,8 @@ internal sealed class LoadBalancerController(
                     var isEnabled = switches.Views<ConfigMap>().Exists(ClusterFeature.LoadBalancer.IsEnabledIn)
                         && node.Metadata.Labels?.ContainsKey(ExcludeLabel) != true;
                     var isChecked = switches.Views<ConfigMap>().Exists(ClusterFeature.HealthCheckPorts.IsEnabledIn);
-                    var (all, endpoints) = (services.Views<Service>(), slices.Views<EndpointSlice>());
+                    var all = services.Views<Service>();
+                    var endpoints = slices.Views<EndpointSlice>();
                     var problems = await health.SetAsync(isChecked ? all : [], endpoints);
                     var exposed = await ExposeAsync(ports, isEnabled ? all : [], endpoints, problems);
                     await PublishAsync(node, exposed, cancellationToken);

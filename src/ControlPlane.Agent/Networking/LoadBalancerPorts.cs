@@ -30,7 +30,8 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, Networ
         var owners = wanted.SelectMany(one => one.Rules, (one, rule) => (one.Service, Port: NameOf(rule)))
             .Where(one => _owners.GetValueOrDefault(one.Port) == $"{one.Service}").Distinct()
             .ToDictionary(one => one.Port, one => one.Service);
-        var (errors, open) = (new Dictionary<ObjectName, string>(), new HashSet<(byte, int)>());
+        var errors = new Dictionary<ObjectName, string>();
+        var open = new HashSet<(byte, int)>();
         foreach (var (service, rules) in wanted)
         {
             var error = rules.Select(rule => owners.GetValueOrDefault(NameOf(rule), service) is var owner

@@ -84,7 +84,8 @@ internal sealed class NetworkController(
 
     private (Informer[], Func<Task>) WatchServices(InformerGroup group, NetworkWarnings warnings)
     {
-        var (services, slices) = (group.Watch(CompactQuery.Services), group.Watch(CompactQuery.EndpointSlices));
+        var services = group.Watch(CompactQuery.Services);
+        var slices = group.Watch(CompactQuery.EndpointSlices);
 
         // Not awaited, because servers of older releases deny this watch. Until it syncs, the cached switch applies.
         var switches = group.Watch(ClusterFeature.Key);

@@ -66,7 +66,8 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
             if (_isClosed || _applied is not null && _written == range && IsSame(before, forwards)) return;
             if (forwards.IsEmpty) _rulesByOwner.Remove(owner);
             else _rulesByOwner[owner] = forwards;
-            (_written, _forwarded) = (null, null);
+            _written = null;
+            _forwarded = null;
             Write(range);
             _written = range;
         }
@@ -340,7 +341,8 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
         if (targets.IsEmpty) batch.AddRule(chain, rule => rule.Drop());
         for (var i = 0; i < targets.Length; i++)
         {
-            var (target, left) = (targets[i], targets.Length - i);
+            var target = targets[i];
+            var left = targets.Length - i;
             batch.AddRule(chain, rule =>
             {
                 if (left > 1) rule.RequireOneIn(left);

@@ -52,7 +52,8 @@ internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
     // Stops after the first rule that no budget could pay for.
     private List<CompiledPolicy> PartsOf(NetworkPolicyView view, IEnumerable<Pod> local)
     {
-        var (policy, cost) = (view.Spec, 0);
+        var policy = view.Spec;
+        var cost = 0;
         var selected = local.Where(pod => policy.PodSelector?.Matches(pod.Metadata.Labels) != false).ToList();
         List<CompiledPolicy> parts = [];
         if (selected.Count == 0) return parts;
@@ -78,7 +79,8 @@ internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
 
     private CompiledRule Resolve(NetworkPolicyRule rule, string @namespace, IEnumerable<Pod> destinations)
     {
-        var (peers, ports) = (rule.From ?? rule.To ?? [], rule.Ports ?? []);
+        var peers = rule.From ?? rule.To ?? [];
+        var ports = rule.Ports ?? [];
         var names = ports.Where(port => port.Port?.Text is not null)
             .Select(port => (port.Port?.Text, DnatRule.ProtocolOf(port.Protocol))).ToHashSet();
         var named =

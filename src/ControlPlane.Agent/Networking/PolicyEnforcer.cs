@@ -104,7 +104,8 @@ internal sealed class PolicyEnforcer(
         if (podCidr() is not { } range) return;
         var compiler = new PolicyCompiler(inputs with { Pods = MergeLocalPods(inputs.Pods) }, budgets);
         var policies = inputs.Policies.Count == 0 ? null : compiler.Compile(node);
-        (Warning, Oversized) = (null, compiler.Oversized);
+        Warning = null;
+        Oversized = compiler.Oversized;
         var content = policies is null ? "" : JsonSerializer.Serialize(policies, PolicyJson.Default.Policies);
         if (content == _written) return;
         try
@@ -123,7 +124,8 @@ internal sealed class PolicyEnforcer(
     private List<Pod> MergeLocalPods(IReadOnlyList<Pod> listed)
     {
         var addresses = _localByUid.Values.Select(pod => pod.Status.PodIP).ToHashSet();
-        var (merged, unlisted) = (new List<Pod>(), new Dictionary<string, Pod>(_localByUid));
+        var merged = new List<Pod>();
+        var unlisted = new Dictionary<string, Pod>(_localByUid);
         foreach (var pod in listed)
         {
             if (unlisted.Remove(pod.Metadata.Uid, out var local)) merged.Add(pod with { Status = local.Status });

@@ -31,7 +31,8 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
             },
         };
         await enforcer.WhenNeeded.WaitAsync(cancellationToken);
-        var (switches, policies) = (group.Watch(ClusterFeature.Key), group.Watch(NetworkPolicyView.Resource));
+        var switches = group.Watch(ClusterFeature.Key);
+        var policies = group.Watch(NetworkPolicyView.Resource);
         await group.WhenSynced(cancellationToken);
         Informer? pods = null, namespaces = null;
         while (true)

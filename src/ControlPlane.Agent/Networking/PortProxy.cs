@@ -26,7 +26,8 @@ internal sealed class PortProxy : IAsyncDisposable
     /// <exception cref="SocketException">The port is in use.</exception>
     public PortProxy(DnatRule forward, TimeProvider time)
     {
-        (Rule, _limiter) = (forward, new(ClientsMax, time, _stopping.Token));
+        Rule = forward;
+        _limiter = new(ClientsMax, time, _stopping.Token);
         var isTcp = forward.Protocol == DnatRule.Tcp;
         _listener = new(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
         try

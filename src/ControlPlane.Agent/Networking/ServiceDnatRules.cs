@@ -29,7 +29,8 @@ internal sealed class ServiceDnatRules
     public ServiceDnatRules(Service service, IEnumerable<EndpointSlice> slices, string node, IPAddress? nodeAddress,
         ExternalIpRanges? external = null)
     {
-        (Service, _nodeAddress) = (service, nodeAddress);
+        Service = service;
+        _nodeAddress = nodeAddress;
         _byPortName = (
             from slice in slices
             let addresses = new SliceAddresses(slice, node, nodeAddress)
@@ -81,7 +82,8 @@ internal sealed class ServiceDnatRules
     public List<DnatRule> Build(long amount)
     {
         if (CostOf(int.MaxValue) <= amount) return RulesOf(_entries, int.MaxValue);
-        var (fitting, exceeding) = (0, (int)amount + 1);
+        var fitting = 0;
+        var exceeding = (int)amount + 1;
         while (exceeding - fitting > 1)
         {
             var middle = (fitting + exceeding) / 2;
@@ -95,7 +97,8 @@ internal sealed class ServiceDnatRules
 
     private void Add(ServicePort port, IPAddress?[] addresses, int number, string? policy)
     {
-        var (name, isLocal) = (port.Name ?? "", policy == "Local");
+        var name = port.Name ?? "";
+        var isLocal = policy == "Local";
         _entries.Add(new(name, addresses, DnatRule.ProtocolOf(port.Protocol), number, isLocal,
             _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: true, isLocal).Length),
             _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: false, isLocal).Length)));
@@ -169,7 +172,8 @@ internal sealed class ServiceDnatRules
             _draining = [.. draining.Select(one => one.Address)];
             _localReady = [.. ready.Where(one => one.IsLocal).Select(one => one.Address)];
             _localDraining = [.. draining.Where(one => one.IsLocal).Select(one => one.Address)];
-            (HasAddresses, HasNodeAddress) = (all.Count > 0, all.Exists(one => one.Address.Equals(nodeAddress)));
+            HasAddresses = all.Count > 0;
+            HasNodeAddress = all.Exists(one => one.Address.Equals(nodeAddress));
         }
 
         public bool HasAddresses { get; }

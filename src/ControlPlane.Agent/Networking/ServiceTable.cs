@@ -30,7 +30,8 @@ internal sealed record ServiceTable(
             }
         }
 
-        var (rules, warnings) = (ImmutableArray.CreateBuilder<DnatRule>(), new List<NetworkWarning<Service>>());
+        var rules = ImmutableArray.CreateBuilder<DnatRule>();
+        var warnings = new List<NetworkWarning<Service>>();
         var grants = budgets.ServiceRules.Allocate(wanted.ConvertAll(one => one.Claim), budgets.IsolatesTenants);
         foreach (var (one, grant) in wanted.Zip(grants))
         {
@@ -48,7 +49,7 @@ internal sealed record ServiceTable(
             warnings.Add(new(service, $"the Service {grant.Shortage}, so it has none; remove ports"));
         }
 
-        return new(rules.ToImmutable(), new(ordered, slices, withoutSrv), warnings);
+        return new(rules.ToImmutable(), new ClusterZone(ordered, slices, withoutSrv), warnings);
 
         IEnumerable<EndpointSlice> SlicesOf(Service service) =>
             byService[(service.Metadata.Namespace, service.Metadata.Name)];

@@ -45,7 +45,8 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
     public BudgetGrant[] Allocate(IReadOnlyList<BudgetClaim> claims, bool limitsNamespaces)
     {
         var grants = new BudgetGrant[claims.Count];
-        var (used, total) = (new Dictionary<string, long>(), 0L);
+        var used = new Dictionary<string, long>();
+        var total = 0L;
         foreach (var (index, claim) in claims.Index())
         {
             var held = claim.IsServing ? claim.Cost : Math.Min(claim.Cost, Granted.GetValueOrDefault(claim.Key));
@@ -56,7 +57,8 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
         foreach (var (index, claim) in claims.Index().Where(one => grants[one.Index].Amount < one.Item.Cost)
             .OrderBy(one => grants[one.Index].Amount == 0).ThenBy(one => one.Item.Cost).ToList())
         {
-            var (held, own) = (grants[index].Amount, used[claim.Namespace]);
+            var held = grants[index].Amount;
+            var own = used[claim.Namespace];
             var inNamespace = limitsNamespaces ? namespaceMax - own : long.MaxValue;
             var inReserve = Math.Min(
                 sharedMax + (sharedMax / 5) - total, (sharedMax / 100) - (limitsNamespaces ? own : held));

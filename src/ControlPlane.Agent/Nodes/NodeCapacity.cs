@@ -16,8 +16,10 @@ public sealed record NodeCapacity(ImmutableSortedDictionary<string, string> Reso
     public static NodeCapacity Parse(string text)
     {
         var resources = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
-        (resources["cpu"], resources["memory"], resources["pods"], resources["ephemeral-storage"]) =
-            ("32", "128Gi", "110", "1Ti");
+        resources["cpu"] = "32";
+        resources["memory"] = "128Gi";
+        resources["pods"] = "110";
+        resources["ephemeral-storage"] = "1Ti";
         foreach (var part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             var equals = part.IndexOf('=');
@@ -26,7 +28,8 @@ public sealed record NodeCapacity(ImmutableSortedDictionary<string, string> Reso
                 throw new FormatException($"\"{part}\" is not resource=quantity, such as cpu=32,memory=128Gi,pods=110");
             }
 
-            var (name, quantity) = (part[..equals], part[(equals + 1)..]);
+            var name = part[..equals];
+            var quantity = part[(equals + 1)..];
             if (!Quantity.TryParse(quantity, out _))
             {
                 throw new FormatException($"{name}: \"{quantity}\" is not a quantity, such as 32, 500m or 128Gi");

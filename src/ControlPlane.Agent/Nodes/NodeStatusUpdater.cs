@@ -353,7 +353,8 @@ internal sealed class NodeStatusUpdater : IAsyncDisposable
         var node = await _client.PatchAsync(
             KeyOf(managed), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
         if (!managed.Identity.IsSimulated) _onNodeRead(node.As<Node>());
-        (managed.StatusWrittenAt, managed.Pressure) = (now, pressure);
+        managed.StatusWrittenAt = now;
+        managed.Pressure = pressure;
     }
 
     private async Task RenewLeaseAsync(ManagedNode managed, CancellationToken cancellationToken)

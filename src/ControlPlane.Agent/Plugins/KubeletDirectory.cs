@@ -25,8 +25,11 @@ internal sealed class KubeletDirectory
     private readonly string _data;
     private readonly Lock _mounting = new();
 
-    private KubeletDirectory(string data, string root) =>
-        (_data, Root) = (data, Path.TrimEndingDirectorySeparator(Path.GetFullPath(root, data)));
+    private KubeletDirectory(string data, string root)
+    {
+        _data = data;
+        Root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(root, data));
+    }
 
     public string Root { get; }
 
@@ -61,12 +64,14 @@ internal sealed class KubeletDirectory
     public static KubeletDirectory Acquire(string data, string? wanted, string? preferred)
     {
         data = Path.GetFullPath(data);
-        var (own, last) = (new KubeletDirectory(data, PrivateName), Find(data));
+        var own = new KubeletDirectory(data, PrivateName);
+        var last = Find(data);
 
         // An agent that has fallen back stays there once something depends on that path.
         if (wanted is null && preferred is not null && last?.Root == own.Root && (own.HasPlugins || own.HasVolumes))
         {
-            (preferred, own.FallbackReason) = (null, "plug-ins or volumes already use this one");
+            preferred = null;
+            own.FallbackReason = "plug-ins or volumes already use this one";
         }
 
         var chosen = (wanted ?? preferred) is { } path ? new KubeletDirectory(data, path) : own;

@@ -32,7 +32,8 @@ internal sealed record NodeForecast(ResourceForecast Cpu, ResourceForecast Memor
     private static (PodHistory Cpu, PodHistory Memory) HistoryOf(
         Pod pod, UsageHistoryStore history, long now, int period)
     {
-        var (cpu, memory) = (new long[PeakPredictor.WindowPeriods], new long[PeakPredictor.WindowPeriods]);
+        var cpu = new long[PeakPredictor.WindowPeriods];
+        var memory = new long[PeakPredictor.WindowPeriods];
         Array.Fill(cpu, -1);
         Array.Fill(memory, -1);
         var lends = Reclaiming.Lends(pod);

@@ -58,7 +58,8 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
                 if (hasBorrowers) RelievePressure();
                 if (time.GetElapsedTime(forecastAt) >= interval || (hasBorrowers && !_hasLent))
                 {
-                    (forecastAt, _hasLent) = (time.GetTimestamp(), _hasLent || hasBorrowers);
+                    forecastAt = time.GetTimestamp();
+                    _hasLent = _hasLent || hasBorrowers;
                     Forecast();
                 }
 
@@ -98,7 +99,8 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
         var (cpu, memory) = NodeForecast.Of(owners.Select(owner => owner.Pod), history, now.ToUnixTimeSeconds(),
             (int)(interval.TotalSeconds * NodeForecast.SamplesPerPeriod));
         var borrowers = Borrowers();
-        var (borrowedBytes, totalBytes) = (borrowers.Sum(one => one.UsedBytes), allocatable["memory"].Value);
+        var borrowedBytes = borrowers.Sum(one => one.UsedBytes);
+        var totalBytes = allocatable["memory"].Value;
 
         // After a long downtime every pod counts as new for one period. That stops the offer, but evicts nothing.
         if (_round > 2 * NodeForecast.SamplesPerPeriod)
@@ -145,7 +147,8 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     // Otherwise a victim's replacement would be placed here again.
     private void Withdraw()
     {
-        (_offer, _withheldUntilRound) = (null, _round + NodeForecast.SamplesPerPeriod);
+        _offer = null;
+        _withheldUntilRound = _round + NodeForecast.SamplesPerPeriod;
         Interlocked.Exchange(ref _eviction, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 

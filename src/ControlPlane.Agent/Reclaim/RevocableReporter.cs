@@ -67,7 +67,8 @@ internal sealed class RevocableReporter(IResourceClient client, string nodeName,
         {
             _node = (await client.PatchAsync(new(Node.Resource, null, nodeName), null, PatchKind.Merge,
                 JsonBytes.Of(patch), WriteQuery.Default, cancellationToken)).As<Node>();
-            (_reported, _reportedAt) = (offer, time.GetTimestamp());
+            _reported = offer;
+            _reportedAt = time.GetTimestamp();
         }
         catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException)
         {

@@ -43,7 +43,10 @@ internal sealed class ApiRelay : IAsyncDisposable
     /// <param name="servers">Returns the servers in order of preference.</param>
     public ApiRelay(string data, Func<IEnumerable<Uri>> servers, TimeProvider time, ILogger logger)
     {
-        (_portFile, _servers, _time, _logger) = (Path.Combine(data, "api-port"), servers, time, logger);
+        _portFile = Path.Combine(data, "api-port");
+        _servers = servers;
+        _time = time;
+        _logger = logger;
         _limiter = new(ClientsMax, time, _stopping.Token);
     }
 
@@ -135,7 +138,8 @@ internal sealed class ApiRelay : IAsyncDisposable
             if (first.IsCompleted && attempts.Remove(await first)) winner = await await first;
             if (winner is null || !HasSentAlert(winner)) continue;
             alerting?.Dispose();
-            (alerting, winner) = (winner, null);
+            alerting = winner;
+            winner = null;
         }
 
         await done.CancelAsync();
@@ -165,7 +169,8 @@ internal sealed class ApiRelay : IAsyncDisposable
         // TCP_USER_TIMEOUT does the same while data is unacknowledged.
         const int tcpLevel = 6, userTimeout = 18;
         socket.SetRawSocketOption(tcpLevel, userTimeout, BitConverter.GetBytes(25_000));
-        var (started, hasResponded) = (_time.GetTimestamp(), false);
+        var started = _time.GetTimestamp();
+        var hasResponded = false;
         await ConnectionLimiter.TryAsync(async () =>
         {
             await socket.ConnectAsync(server.IdnHost, server.Port, cancellationToken);

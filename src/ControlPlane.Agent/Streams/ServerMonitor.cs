@@ -33,7 +33,11 @@ internal sealed class ServerMonitor(ApiConnection connection, TimeProvider time,
     }
 
     /// <summary>Called when the stream has ended. The connection then searches for a server itself.</summary>
-    public void OnClosed() => (_expectsKeepAlives, _requested) = (false, null);
+    public void OnClosed()
+    {
+        _expectsKeepAlives = false;
+        _requested = null;
+    }
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {

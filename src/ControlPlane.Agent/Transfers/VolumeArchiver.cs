@@ -24,8 +24,13 @@ internal sealed class VolumeArchiver
     private readonly IncrementalHash _digest;
     private readonly Action<int> _onRead;
 
-    private VolumeArchiver(Stream archive, IncrementalHash digest, Action<int> onRead) =>
-        (_archive, _headers, _digest, _onRead) = (archive, new(archive), digest, onRead);
+    private VolumeArchiver(Stream archive, IncrementalHash digest, Action<int> onRead)
+    {
+        _archive = archive;
+        _headers = new(archive);
+        _digest = digest;
+        _onRead = onRead;
+    }
 
     /// <summary>Skips sockets, devices and other mounts.</summary>
     /// <param name="onRead">Called with each increment of the progress, and may throw to cancel.</param>
@@ -201,7 +206,8 @@ internal sealed class VolumeArchiver
     private SafeFileHandle Reopen(int descriptor, ref LayerEntry entry)
     {
         var file = Own(FileSyscalls.Open($"/proc/self/fd/{descriptor}", Native.OpenReadOnly), entry.Name);
-        var (attributes, sizeBytes) = (new List<KeyValuePair<string, byte[]>>(), 0);
+        var attributes = new List<KeyValuePair<string, byte[]>>();
+        var sizeBytes = 0;
         foreach (var attribute in OpenFiles.AttributesOf((int)file.DangerousGetHandle(), _buffer))
         {
             if (attribute.Key.Split('.') is ["user" or "system", ..] or [_, "capability"]) attributes.Add(attribute);

@@ -72,7 +72,8 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
     private static async Task<string> ExportAsync(Session session, string volume, string subPath)
     {
         using var directory = VolumeArchiver.OpenBelow(volume, subPath);
-        var (path, digest) = ($"/proc/self/fd/{directory.DangerousGetHandle()}", "");
+        var path = $"/proc/self/fd/{directory.DangerousGetHandle()}";
+        var digest = "";
         await StreamPipe.RunAsync(async output => digest = await OnThreadAsync(() =>
         {
             session.TotalBytes = DiskUsage.Of(path);

@@ -47,7 +47,8 @@ internal sealed record HostSample(
         var jiffies = Number(userTime) + Number(userTime + 1) + Number(userTime + 2) + Number(userTime + 3);
         var residentPages = long.Parse(memory.Split(' ')[1], CultureInfo.InvariantCulture);
         return ((int)Number(session), new(
-            new(jiffies * TicksPerJiffy), residentPages * pageBytes, new(Number(startTime) * TicksPerJiffy)));
+            new TimeSpan(jiffies * TicksPerJiffy), residentPages * pageBytes,
+                new TimeSpan(Number(startTime) * TicksPerJiffy)));
     }
 
     /// <summary>Parses the busy time from the first line of <c>/proc/stat</c>.</summary>

@@ -19,7 +19,10 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
 
     public ProcessMeter(PodRunner runner, IHostRuntime runtime, string node, TimeProvider time)
     {
-        (_runner, _runtime, _node, _time) = (runner, runtime, node, time);
+        _runner = runner;
+        _runtime = runtime;
+        _node = node;
+        _time = time;
         var first = HostSample.Read();
         _samples = new(first, first);
         _timer = time.CreateTimer(
@@ -34,7 +37,8 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     public UsageReport Read(string? node)
     {
         if (node is not null && node != _node) return new([], []);
-        var (before, now) = (_samples.Older, HostSample.Read());
+        var before = _samples.Older;
+        var now = HostSample.Read();
         var pods = new List<PodUsage>();
         foreach (var actor in _runner.Actors)
         {

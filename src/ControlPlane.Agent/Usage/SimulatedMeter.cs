@@ -22,7 +22,8 @@ internal sealed class SimulatedMeter(PodRunner runner, IReadOnlyCollection<strin
             foreach (var (index, _) in actor.Running())
             {
                 var container = actor.Pod.Spec.ContainerAt(index);
-                var (cpu, memory) = (RequestOf(container, "cpu"), RequestOf(container, "memory"));
+                var cpu = RequestOf(container, "cpu");
+                var memory = RequestOf(container, "memory");
                 containers.Add(new(container.Name, Write(cpu, memory)));
                 totals[nodeName] = (totals[nodeName].Cpu + cpu, totals[nodeName].Memory + memory);
             }

@@ -41,7 +41,8 @@ internal sealed class StorageLimitMonitor(
     /// <returns>The eviction message, or null if the pod is within its limits.</returns>
     private async Task<string?> FindExcessAsync(PodActor actor, CancellationToken cancellationToken)
     {
-        var (pod, directory) = (actor.Pod, new PodDirectory(data, actor.Uid));
+        var pod = actor.Pod;
+        var directory = new PodDirectory(data, actor.Uid);
         var hasTotal = PodTotals.Limits(pod.Spec).TryGetValue(Resource, out var total) && !total.IsZero;
         long usedBytes = 0;
 

@@ -64,7 +64,8 @@ internal sealed class UsageHistoryStore(int samplesMax = 250_000)
     public void Compact(long now)
     {
         // The boundaries are aligned, so that each period is merged once and rounding errors do not add up.
-        var (hourlyBefore, mergedBefore) = ((now - Day) / Hour * Hour, ((now / (5 * Minute)) - 3) * 5 * Minute);
+        var hourlyBefore = (now - Day) / Hour * Hour;
+        var mergedBefore = ((now / (5 * Minute)) - 3) * 5 * Minute;
         lock (_entries)
         {
             foreach (var (key, entry) in _entries.ToList())
@@ -101,7 +102,8 @@ internal sealed class UsageHistoryStore(int samplesMax = 250_000)
         long cpuMilliSeconds = 0;
         foreach (var sample in samples)
         {
-            var (step, work) = (stepAt(sample.Time), (long)sample.CpuMilli * sample.Seconds);
+            var step = stepAt(sample.Time);
+            var work = (long)sample.CpuMilli * sample.Seconds;
             if (step > 0 && merged is [.., var last] && last.Time / step == sample.Time / step)
             {
                 cpuMilliSeconds += work;

@@ -36,13 +36,16 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
     /// <summary>Records the usage since the previous call.</summary>
     public void Sample()
     {
-        var (before, host, now) = (_before, HostSample.Read(), time.GetUtcNow().ToUnixTimeSeconds());
+        var before = _before;
+        var host = HostSample.Read();
+        var now = time.GetUtcNow().ToUnixTimeSeconds();
         var cpuTimes = new Dictionary<(string, int, int), TimeSpan>();
         foreach (var actor in runner.Actors)
         {
             foreach (var (index, attempt) in actor.Running())
             {
-                var (pod, run) = (actor.Pod, (actor.Uid, index, attempt));
+                var pod = actor.Pod;
+                var run = (actor.Uid, index, attempt);
                 if (runtime.SessionOf(pod, index, attempt) is not { } pid
                     || !host.Sessions.TryGetValue(pid, out var session))
                 {
@@ -68,7 +71,8 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
             }
         }
 
-        (_before, _cpuTimes) = (host, cpuTimes);
+        _before = host;
+        _cpuTimes = cpuTimes;
         if (before is null) return;
         history.Add(new() { Node = node, Samples = SampleOf(host.Busy - before.Busy, before.At, host.MemoryBytes) });
         if (host.At >= _saveAt) _saveAt = host.At + Save();
@@ -76,7 +80,8 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
         UsageSample[] SampleOf(TimeSpan cpu, TimeSpan since, long memoryBytes)
         {
             var window = Math.Max(1, (host.At - since).TotalSeconds);
-            var (seconds, milli) = ((int)Math.Round(window), (int)Math.Max(0, cpu.TotalMilliseconds / window));
+            var seconds = (int)Math.Round(window);
+            var milli = (int)Math.Max(0, cpu.TotalMilliseconds / window);
             return [new(now - seconds, seconds, milli, milli, memoryBytes)];
         }
     }

@@ -41,7 +41,8 @@ internal static class ProjectedFiles
 
         void AddKeys(Keys keys)
         {
-            var (kind, name) = (keys.Source.KindName, keys.Source.Name);
+            var kind = keys.Source.KindName;
+            var name = keys.Source.Name;
             if (sources.GetValueOrDefault(keys.Source) is not { } data)
             {
                 if (keys.IsOptional) return;
@@ -104,8 +105,10 @@ internal static class ProjectedFiles
 
     private static Keys? KeysOf(VolumeProjection projection) => projection switch
     {
-        { ConfigMap: { } map } => new(new(SourceKind.ConfigMap, map.Name ?? ""), map.Items, map.Optional == true),
-        { Secret: { } secret } => new(new(SourceKind.Secret, secret.Name ?? ""), secret.Items, secret.Optional == true),
+        { ConfigMap: { } map } =>
+            new(new SourceName(SourceKind.ConfigMap, map.Name ?? ""), map.Items, map.Optional == true),
+        { Secret: { } secret } =>
+            new(new SourceName(SourceKind.Secret, secret.Name ?? ""), secret.Items, secret.Optional == true),
         _ => null,
     };
 

@@ -67,10 +67,11 @@ internal static class TokenVolumes
     public static async Task<(List<KeyValuePair<string, VolumeFile>> Files, DateTimeOffset RefreshAt)> FilesOfAsync(
         Pod pod, Volume volume, PodTokens? tokens, CancellationToken cancellationToken)
     {
-        var (files, refreshAt) = (new List<KeyValuePair<string, VolumeFile>>(), DateTimeOffset.MaxValue);
+        var files = new List<KeyValuePair<string, VolumeFile>>();
+        var refreshAt = DateTimeOffset.MaxValue;
         if (tokens is null || volume.Projected is not { } projected) return (files, refreshAt);
         var mode = (UnixFileMode)((projected.DefaultMode ?? ProjectedFiles.DefaultMode) & 0x1ff);
-        if (ReferenceEquals(volume, Default)) files.Add(new("ca.crt", new(tokens.CaCertificate, mode)));
+        if (ReferenceEquals(volume, Default)) files.Add(new("ca.crt", new VolumeFile(tokens.CaCertificate, mode)));
         foreach (var projection in projected.Sources.Select(source => source.ServiceAccountToken))
         {
             if (projection is null) continue;
@@ -82,7 +83,7 @@ internal static class TokenVolumes
             var owner = CommonUserOf(pod);
             var isPrivate = owner is not null || pod.Spec.SecurityContext?.FsGroup is not null;
             files.Add(new(projection.Path,
-                new(Encoding.UTF8.GetBytes(token.Value), isPrivate ? OwnerOnly : mode) { Owner = owner }));
+                new VolumeFile(Encoding.UTF8.GetBytes(token.Value), isPrivate ? OwnerOnly : mode) { Owner = owner }));
         }
 
         return (files, refreshAt);

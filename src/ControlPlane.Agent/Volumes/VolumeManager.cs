@@ -78,7 +78,8 @@ internal sealed class VolumeManager
     /// <returns>The time until the next pass if no volume changes, or null for none.</returns>
     private async Task<TimeSpan?> SyncAsync(CancellationToken cancellationToken)
     {
-        var (hasFailed, awaitsCreation) = (false, false);
+        var hasFailed = false;
+        var awaitsCreation = false;
         var handles = new HashSet<string?>();
         foreach (var item in _volumes.Cache.All())
         {

@@ -15,8 +15,11 @@ public sealed class CompactQuery
     /// <summary>The query parameter that permits this, and a response in gzip. Other servers ignore it.</summary>
     public const string Parameter = "compact";
 
-    private CompactQuery(ResourceDescriptor resource, string? labels = null, string? fields = null) =>
-        (Resource, Query) = (resource, new(null, labels, fields) { IsCompact = true });
+    private CompactQuery(ResourceDescriptor resource, string? labels = null, string? fields = null)
+    {
+        Resource = resource;
+        Query = new(null, labels, fields) { IsCompact = true };
+    }
 
     public static CompactQuery Nodes { get; } = new(Node.Resource, labels: $"{Node.SimulatedLabel}!=true");
 

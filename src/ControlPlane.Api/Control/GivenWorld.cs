@@ -28,7 +28,7 @@ public sealed class GivenWorld : World, IKnownObjects
 
     internal static GivenWorld Empty { get; } = new(
         ImmutableSortedDictionary.Create<string, ResourceObject>(StringComparer.Ordinal), 0,
-        new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero), ImmutableDictionary<(string, string), string>.Empty);
+        new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero), ImmutableDictionary<(string, string), string>.Empty);
 
     /// <summary>The current time: January 1, 2026, unless set with <see cref="At"/>.</summary>
     public override DateTimeOffset Now { get; }

@@ -44,7 +44,7 @@ internal static class OwnedChildren
                 {
                     allValid = false;
                     var name = child.Metadata.Name.Length > 0 ? child.Metadata.Name : owner.Owner.Name;
-                    plan.AddFailure(new(new(child.Resource, null, name), problem));
+                    plan.AddFailure(new(new ResourceKey(child.Resource, null, name), problem));
                     plan.Add(new PlanStep.Event(
                         owner.Owner, owner.Reference.Uid, null, "Warning", "CannotOwn", problem.Message));
                 }

@@ -100,7 +100,7 @@ public sealed class CustomDefinition
         var parts = ImmutableArray.CreateBuilder<SubresourceDescriptor>();
         if (version.Object("subresources", "scale") is not null)
         {
-            parts.Add(new("scale", new("autoscaling", "v1", "Scale"), SubresourceVerbs));
+            parts.Add(new("scale", new GroupVersionKind("autoscaling", "v1", "Scale"), SubresourceVerbs));
         }
 
         if (version.Object("subresources", "status") is not null) parts.Add(new("status", kind, SubresourceVerbs));

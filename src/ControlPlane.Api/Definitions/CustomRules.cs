@@ -64,7 +64,8 @@ internal sealed class CustomRules : KindRules
 
     internal override void CheckDefined(ObjectCheck check, JsonObject? existing)
     {
-        var (document, errors) = (check.Value, check.Errors);
+        var document = check.Value;
+        var errors = check.Errors;
         new StructuralValidation(errors).Check(document, _schema.Structure, existing);
         if (_schema.Rules is not { } rules) return;
         // CEL rules rely on types and limits, so skip them until those are valid, as Kubernetes does.

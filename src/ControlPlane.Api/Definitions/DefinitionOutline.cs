@@ -18,7 +18,8 @@ public sealed class DefinitionOutline
     /// <param name="json">Must not be modified afterwards, because the schemas are slices of it.</param>
     public DefinitionOutline(ReadOnlyMemory<byte> json)
     {
-        var (rest, copied) = (new ArrayBufferWriter<byte>(), 0);
+        var rest = new ArrayBufferWriter<byte>();
+        var copied = 0;
         var reader = new Utf8JsonReader(json.Span);
         while (reader.Read())
         {

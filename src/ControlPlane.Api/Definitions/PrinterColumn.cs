@@ -11,7 +11,7 @@ namespace ControlPlane.Api.Definitions;
 internal sealed record PrinterColumn(TableColumn Column, JsonPath Path)
 {
     private static readonly PrinterColumn Age =
-        new(new("Age", "date", "", 0), JsonPath.TryParse(".metadata.creationTimestamp")!);
+        new(new TableColumn("Age", "date", "", 0), JsonPath.TryParse(".metadata.creationTimestamp")!);
 
     /// <summary>Returns the columns that follow the name. A version that defines none gets the Age column.</summary>
     public static ImmutableArray<PrinterColumn> AllOf(JsonObject version)

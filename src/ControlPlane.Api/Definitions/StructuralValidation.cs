@@ -80,7 +80,8 @@ internal sealed class StructuralValidation
         _isProbing = true;
         Visit(value, schema, null);
         var fits = !_hasProbeFailed;
-        (_isProbing, _hasProbeFailed) = (wasProbing, false);
+        _isProbing = wasProbing;
+        _hasProbeFailed = false;
         return fits;
     }
 
@@ -219,7 +220,8 @@ internal sealed class StructuralValidation
     {
         if (!_budget.Spend(ErrorStepCount / 4)) return;
         var prefix = CurrentPath;
-        var (apiVersion, kind) = (embedded.Text("apiVersion"), embedded.Text("kind"));
+        var apiVersion = embedded.Text("apiVersion");
+        var kind = embedded.Text("kind");
         if (apiVersion.Length == 0) _errors.Required($"{prefix}.apiVersion", "must not be empty");
         else if (apiVersion.AsSpan().Count('/') > 1)
         {

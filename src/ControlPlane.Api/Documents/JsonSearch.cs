@@ -92,7 +92,8 @@ public static class JsonSearch
 
         // The opening brace overwrites the first comma.
         length = Math.Max(length, 1);
-        (copy[0], copy[length]) = ((byte)'{', (byte)'}');
+        copy[0] = (byte)'{';
+        copy[length] = (byte)'}';
         return copy[..(length + 1)];
     }
 
@@ -165,7 +166,9 @@ public static class JsonSearch
     // Scans 32-byte blocks with SIMD. Each mask has one bit per byte of the block.
     private static int LengthOfNested(ReadOnlySpan<byte> json)
     {
-        var (depth, inString, escaped) = (0, 0U, 0UL);
+        var depth = 0;
+        var inString = 0U;
+        var escaped = 0UL;
         for (var block = 0; block < json.Length; block += Vector256<byte>.Count)
         {
             var bytes = json.Length - block >= Vector256<byte>.Count
@@ -178,7 +181,8 @@ public static class JsonSearch
 
             // Setting this bit maps [ and ] to { and }.
             bytes |= Vector256.Create((byte)0x20);
-            var (opening, closing) = (MaskOf(bytes, '{') & ~inString, MaskOf(bytes, '}') & ~inString);
+            var opening = MaskOf(bytes, '{') & ~inString;
+            var closing = MaskOf(bytes, '}') & ~inString;
             if (BitOperations.PopCount(closing) >= depth && LastClosing(opening, closing, depth) is >= 0 and var at)
             {
                 return block + at + 1;

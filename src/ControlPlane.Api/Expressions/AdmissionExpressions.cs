@@ -28,7 +28,8 @@ public sealed class AdmissionExpressions
 
     private AdmissionExpressions(ObjectCheck owner, bool isStrict)
     {
-        (_hasParams, _isStrict) = (owner.Has("paramKind"), isStrict);
+        _hasParams = owner.Has("paramKind");
+        _isStrict = isStrict;
         _conditions = [.. owner.Items("matchConditions").Select(
             one => (one.Text("expression").Trim(), Compile(one, "expression", null, CelKind.Bool)))];
         var types = new Dictionary<string, CelType>();

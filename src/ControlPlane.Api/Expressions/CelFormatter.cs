@@ -87,7 +87,8 @@ internal static class CelFormatter
     public static object Show(object? value)
     {
         if (value is not (ListValue or MapValue)) return value is null ? "null" : ConversionFunctions.Show(value);
-        var (result, isMap) = (new StringBuilder(), value is MapValue);
+        var result = new StringBuilder();
+        var isMap = value is MapValue;
         var parts = value is MapValue map
             ? map.Keys.Order(Comparer<object>.Create((one, other) => Values.Compare(one, other) ?? 0))
                 .Select(key => (Key: (object?)key, Value: map.TryGet(key, out var member) ? member : null))

@@ -14,8 +14,11 @@ internal sealed class Compiler
     // True inside the arguments of format(), whose lists may mix types.
     private bool _isFormatting;
 
-    public Compiler(IEnumerable<(string Name, CelType Type)> variables, bool isStrict) =>
-        (_variables, _isStrict) = ([.. variables], isStrict);
+    public Compiler(IEnumerable<(string Name, CelType Type)> variables, bool isStrict)
+    {
+        _variables = [.. variables];
+        _isStrict = isStrict;
+    }
 
     /// <summary>The first compile error, or null.</summary>
     public CelCompileError? Error { get; private set; }

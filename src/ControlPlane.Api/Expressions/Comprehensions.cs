@@ -27,7 +27,8 @@ internal sealed class Comprehensions(Evaluator range, int slot, bool hasTwoVaria
     /// <summary>Tests whether exactly one element satisfies the predicate.</summary>
     public Evaluator ExistsOne(Evaluator test) => run =>
     {
-        var (count, problem) = (0, (CelError?)null);
+        var count = 0;
+        CelError? problem = null;
         foreach (var _ in Iterate(run, value => problem = value))
         {
             var value = test(run);
@@ -43,7 +44,8 @@ internal sealed class Comprehensions(Evaluator range, int slot, bool hasTwoVaria
     /// <param name="transform">Null keeps the element unchanged.</param>
     public Evaluator ToList(Evaluator? test, Evaluator? transform) => run =>
     {
-        var (items, problem) = (new List<object?>(), (CelError?)null);
+        var items = new List<object?>();
+        CelError? problem = null;
         foreach (var _ in Iterate(run, value => problem = value))
         {
             var matches = test is null ? true : test(run);
@@ -61,7 +63,8 @@ internal sealed class Comprehensions(Evaluator range, int slot, bool hasTwoVaria
     /// <param name="test">Null accepts every element.</param>
     public Evaluator ToMap(Evaluator? test, Evaluator transform) => run =>
     {
-        var (members, problem) = (new Dictionary<object, object?>(), (CelError?)null);
+        var members = new Dictionary<object, object?>();
+        CelError? problem = null;
         foreach (var _ in Iterate(run, value => problem = value))
         {
             var matches = test is null ? true : test(run);
@@ -130,8 +133,11 @@ internal sealed class Comprehensions(Evaluator range, int slot, bool hasTwoVaria
                     run.Variables[slot + 1] = member;
                 }
             }
-            else if (hasTwoVariables) (run.Variables[slot], run.Variables[slot + 1]) = ((long)i,
-                ((ListValue)value!)[i]);
+            else if (hasTwoVariables)
+            {
+                run.Variables[slot] = (long)i;
+                run.Variables[slot + 1] = ((ListValue)value!)[i];
+            }
             else run.Variables[slot] = ((ListValue)value!)[i];
             yield return i;
         }

@@ -127,7 +127,8 @@ internal static class Evaluators
         var members = new Dictionary<object, object?>();
         for (var i = 0; i < parts.Length; i += 2)
         {
-            var (key, value) = (MapValue.KeyOf(parts[i](run)), parts[i + 1](run));
+            var key = MapValue.KeyOf(parts[i](run));
+            var value = parts[i + 1](run);
             if (key is CelError) return key;
             if (value is CelError) return value;
             if (key is not (string or long or ulong or bool)) return new CelError("unsupported key type");

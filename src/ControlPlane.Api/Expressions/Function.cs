@@ -97,7 +97,8 @@ internal sealed class Function
 
     private static IEnumerable<string> Split(string parameters)
     {
-        var (depth, start) = (0, 0);
+        var depth = 0;
+        var start = 0;
         for (var i = 0; i < parameters.Length; i++)
         {
             if (parameters[i] == '(') depth++;

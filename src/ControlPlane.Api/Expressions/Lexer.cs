@@ -117,7 +117,8 @@ internal sealed class Lexer(string text)
     {
         var start = _position;
         var prefix = text.AsSpan(start, prefixLength);
-        var (isRaw, isBytes) = (prefix.ContainsAny('r', 'R'), prefix.ContainsAny('b', 'B'));
+        var isRaw = prefix.ContainsAny('r', 'R');
+        var isBytes = prefix.ContainsAny('b', 'B');
         _position += prefixLength;
         var quote = Current;
         var isLong = At(1) == quote && At(2) == quote;

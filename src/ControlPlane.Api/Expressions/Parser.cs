@@ -93,7 +93,8 @@ internal sealed class Parser
         var condition = ParseBinary(0);
         if (condition is not null && TryConsume("?"))
         {
-            var (yes, no) = (ParseBinary(0), (Syntax?)null);
+            var yes = ParseBinary(0);
+            Syntax? no = null;
             if (yes is not null && !TryConsume(":")) yes = Unexpected("':'");
             if (yes is not null) no = ParseExpression();
             condition = no is null ? null : Bounded(new CallSyntax(position, null, "_?_:_", [condition, yes!, no]));
@@ -109,7 +110,8 @@ internal sealed class Parser
         var left = ParseBinary(level + 1);
         while (left is not null && IsOperator(level))
         {
-            var (name, position) = (_token.Text, _token.Position);
+            var name = _token.Text;
+            var position = _token.Position;
             var parts = new List<Syntax> { left };
             do
             {
@@ -192,7 +194,8 @@ internal sealed class Parser
 
     private Syntax? ParsePrimary()
     {
-        var (token, position) = (_token, _token.Position);
+        var token = _token;
+        var position = _token.Position;
         if (token.Kind == TokenKind.Literal)
         {
             Advance();
@@ -231,7 +234,8 @@ internal sealed class Parser
 
     private ImmutableArray<Syntax>? ParseList(string end, out ImmutableHashSet<int> optional)
     {
-        var (items, marked) = (ImmutableArray.CreateBuilder<Syntax>(), new HashSet<int>());
+        var items = ImmutableArray.CreateBuilder<Syntax>();
+        var marked = new HashSet<int>();
         optional = [];
         while (!TryConsume(end))
         {
@@ -253,7 +257,8 @@ internal sealed class Parser
 
     private Syntax? ParseMap(int position)
     {
-        var (parts, marked) = (ImmutableArray.CreateBuilder<Syntax>(), new HashSet<int>());
+        var parts = ImmutableArray.CreateBuilder<Syntax>();
+        var marked = new HashSet<int>();
         while (!TryConsume("}"))
         {
             if (parts.Count > 0 && !TryConsume(",")) return Unexpected("',' or '}'");

@@ -30,7 +30,8 @@ internal static class PatternFunctions
             if (values[0] is not string text) return CelError.NoOverload;
             if (values[1] is Pattern constant) return body(text, constant, values, budget);
             if (!budget.Spend(ParseStepCount)) return CelError.CostLimitExceeded;
-            var (source, problem) = ((string)values[1]!, "expression too large");
+            var source = (string)values[1]!;
+            var problem = "expression too large";
             if (source.Length > LengthMax || Pattern.Parse(source, out problem) is not { } pattern)
             {
                 return new CelError($"error parsing regexp: {problem}");

@@ -34,7 +34,8 @@ internal sealed partial record SemanticVersion(long Major, long Minor, long Patc
         var order = (Major, Minor, Patch).CompareTo((other.Major, other.Minor, other.Patch));
         if (order != 0 || Stage == other.Stage) return Math.Sign(order);
         if (Stage.Length == 0 || other.Stage.Length == 0) return Stage.Length == 0 ? 1 : -1;
-        var (mine, theirs) = (Stage.Split('.'), other.Stage.Split('.'));
+        var mine = Stage.Split('.');
+        var theirs = other.Stage.Split('.');
         for (var i = 0; i < Math.Min(mine.Length, theirs.Length); i++)
         {
             if (mine[i] != theirs[i]) return Math.Sign(Compare(mine[i], theirs[i]));

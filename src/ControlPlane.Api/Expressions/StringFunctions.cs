@@ -91,7 +91,8 @@ internal static class StringFunctions
 
     private static object Substring(string text, long start, long end)
     {
-        var (from, to) = (OffsetOf(text, start), OffsetOf(text, end));
+        var from = OffsetOf(text, start);
+        var to = OffsetOf(text, end);
         if (from < 0) return new CelError($"index out of range: {start}");
         if (to < 0) return new CelError($"index out of range: {end}");
         return from <= to

@@ -19,7 +19,8 @@ internal readonly record struct FieldChanges(FieldSet Changed, FieldSet Removed)
     {
         if (skipped.IsMember || ReferenceEquals(before, after)) return None;
         var isLeaf = type.IsLeaf(before) || type.IsLeaf(after);
-        var (oldParts, newParts) = (type.IsLeaf(before) ? null : before, type.IsLeaf(after) ? null : after);
+        var oldParts = type.IsLeaf(before) ? null : before;
+        var newParts = type.IsLeaf(after) ? null : after;
         var parts = default(Builder);
         if (oldParts is JsonObject || newParts is JsonObject)
         {
@@ -74,7 +75,8 @@ internal readonly record struct FieldChanges(FieldSet Changed, FieldSet Removed)
     private static void CompareLists(
         FieldType type, JsonArray? before, JsonArray? after, bool hasImplicit, ref Builder parts)
     {
-        var (oldItems, newItems) = (ListItems.ByElement(type, before), ListItems.ByElement(type, after));
+        var oldItems = ListItems.ByElement(type, before);
+        var newItems = ListItems.ByElement(type, after);
         foreach (var (key, items) in newItems) parts.Add(key, Compare(oldItems.GetValueOrDefault(key), items));
         foreach (var (key, items) in oldItems)
         {

@@ -35,7 +35,8 @@ public sealed class FieldManager(ResourceDescriptor resource, string? subresourc
             return false;
         }
 
-        var (first, second) = (Timeless(a), Timeless(b));
+        var first = Timeless(a);
+        var second = Timeless(b);
         return first.Count == second.Count && first.Zip(second).All(pair =>
             pair.First.With(pair.Second.Fields) == pair.Second
             && JsonNode.DeepEquals(pair.First.Fields.ToJson(), pair.Second.Fields.ToJson()));

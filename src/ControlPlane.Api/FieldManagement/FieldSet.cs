@@ -22,7 +22,11 @@ internal sealed class FieldSet
     private Child[]? _children;
     private bool _isMember;
 
-    private FieldSet(bool isMember, Child[] children) => (_isMember, _children) = (isMember, children);
+    private FieldSet(bool isMember, Child[] children)
+    {
+        _isMember = isMember;
+        _children = children;
+    }
 
     private FieldSet(JsonObject source) => _source = source;
 

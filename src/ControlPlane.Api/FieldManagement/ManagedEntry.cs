@@ -65,7 +65,8 @@ internal sealed record ManagedEntry(
         for (var i = 0; i < list?.Count; i++)
         {
             var item = list[i];
-            var (operation, version) = (item.Text("operation"), item.Text("apiVersion"));
+            var operation = item.Text("operation");
+            var version = item.Text("apiVersion");
             if (operation is not ("Apply" or "Update") || version.Length == 0 || item.Text("fieldsType") != "FieldsV1"
                 || parse(item.Object("fieldsV1")) is not { } fields)
             {

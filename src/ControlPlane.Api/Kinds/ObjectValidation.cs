@@ -45,7 +45,8 @@ public static class ObjectValidation
 
     private static ObjectCheck CheckAlone(JsonObject document, ResourceDescriptor resource, string? subresource)
     {
-        var (check, rules) = (ObjectCheck.Of(document), KindTable.RulesOf(resource));
+        var check = ObjectCheck.Of(document);
+        var rules = KindTable.RulesOf(resource);
         SchemaValidation.Validate(document, resource, check.Errors, isMetadataOnly: subresource == "status");
         if (subresource == "status") rules.CheckStatus(check);
         else rules.CheckWithTypes(check);

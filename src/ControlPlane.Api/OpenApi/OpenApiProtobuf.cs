@@ -79,8 +79,9 @@ internal static class OpenApiProtobuf
     private static void WriteParameter(ProtobufWriter writer, JsonObject parameter)
     {
         var isRequired = parameter["required"]?.GetValue<bool>() == true;
-        var (name, place, type) =
-            (parameter.TextOrNull("name"), parameter.TextOrNull("in"), parameter.TextOrNull("type"));
+        var name = parameter.TextOrNull("name");
+        var place = parameter.TextOrNull("in");
+        var type = parameter.TextOrNull("type");
         switch (place)
         {
             case "body":

@@ -101,7 +101,8 @@ internal static class StrategicListMerge
         original.Clear();
         var indexes = new Dictionary<string, int>(StringComparer.Ordinal);
         for (var i = 0; i < elements.Count; i++) indexes.TryAdd(elements[i].Key, i);
-        var (before, order) = (new Dictionary<string, int>(indexes), new Dictionary<string, int>(changes.Count));
+        var before = new Dictionary<string, int>(indexes);
+        var order = new Dictionary<string, int>(changes.Count);
         foreach (var change in changes)
         {
             var elementKey = KeyOf(change, key);
@@ -129,7 +130,8 @@ internal static class StrategicListMerge
             .OrderBy(element => order[element.Key]).ToList();
         var others = elements.Where(element => !order.ContainsKey(element.Key))
             .OrderBy(element => before.GetValueOrDefault(element.Key, int.MaxValue)).ToList();
-        var (i, j) = (0, 0);
+        var i = 0;
+        var j = 0;
         while (i < others.Count || j < named.Count)
         {
             list.Add(j == named.Count || (i < others.Count && WasBefore(others[i].Key, named[j].Key))

@@ -46,8 +46,11 @@ internal sealed class CharacterSet
     private readonly (int First, int Last)[] _ranges;
     private readonly int _categoryMask;
 
-    private CharacterSet((int First, int Last)[] ranges, int categoryMask) =>
-        (_ranges, _categoryMask) = (ranges, categoryMask);
+    private CharacterSet((int First, int Last)[] ranges, int categoryMask)
+    {
+        _ranges = ranges;
+        _categoryMask = categoryMask;
+    }
 
     public static CharacterSet Any { get; } = Of([(0, CodePointMax)]);
 
@@ -77,7 +80,8 @@ internal sealed class CharacterSet
     public bool Contains(int codePoint)
     {
         if (_categoryMask != 0) return ((_categoryMask >> (int)CharUnicodeInfo.GetUnicodeCategory(codePoint)) & 1) != 0;
-        var (low, high) = (0, _ranges.Length - 1);
+        var low = 0;
+        var high = _ranges.Length - 1;
         while (low <= high)
         {
             var middle = (low + high) >>> 1;

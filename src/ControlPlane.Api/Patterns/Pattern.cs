@@ -15,10 +15,19 @@ internal sealed class Pattern
     private readonly Lazy<PatternProgram>? _program;
     private readonly Regex? _legacy;
 
-    private Pattern(string text, PatternNode root) =>
-        (_text, _program, Size) = (text, new(() => new(root)), (int)root.Size);
+    private Pattern(string text, PatternNode root)
+    {
+        _text = text;
+        _program = new(() => new(root));
+        Size = (int)root.Size;
+    }
 
-    private Pattern(string text, Regex legacy) => (_text, _legacy, Size) = (text, legacy, text.Length);
+    private Pattern(string text, Regex legacy)
+    {
+        _text = text;
+        _legacy = legacy;
+        Size = text.Length;
+    }
 
     /// <summary>The approximate number of instructions.</summary>
     public int Size { get; }

@@ -28,7 +28,8 @@ internal sealed record ClassNode((CharacterSet Set, bool IsNegated)[] Parts, boo
     // Fold case twice to reach the third form that some letters have, such as the Kelvin sign and final sigma.
     private static bool ContainsOtherCase(CharacterSet set, Rune rune)
     {
-        var (lower, upper) = (Rune.ToLowerInvariant(rune), Rune.ToUpperInvariant(rune));
+        var lower = Rune.ToLowerInvariant(rune);
+        var upper = Rune.ToUpperInvariant(rune);
         return set.Contains(lower.Value) || set.Contains(upper.Value)
             || set.Contains(Rune.ToUpperInvariant(lower).Value) || set.Contains(Rune.ToLowerInvariant(upper).Value);
     }

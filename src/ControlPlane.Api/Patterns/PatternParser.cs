@@ -140,7 +140,8 @@ internal sealed class PatternParser(string text)
 
     private void ParseGroup(List<PatternNode> parts, int depth)
     {
-        var (start, outer) = (_position - 1, _flags);
+        var start = _position - 1;
+        var outer = _flags;
         if (Accept("?P<") || Accept("?<"))
         {
             var nameStart = _position;
@@ -161,7 +162,8 @@ internal sealed class PatternParser(string text)
 
     private void ReadFlags(int start)
     {
-        var (isClearing, isPending) = (false, false);
+        var isClearing = false;
+        var isPending = false;
         while (!Rest.IsEmpty)
         {
             var letter = text[_position++];
@@ -184,7 +186,8 @@ internal sealed class PatternParser(string text)
     {
         var start = _position - 1;
         var isNegated = Accept("^");
-        var (ranges, named) = (new List<(int, int)>(), new HashSet<(CharacterSet, bool)>());
+        var ranges = new List<(int, int)>();
+        var named = new HashSet<(CharacterSet, bool)>();
         // A closing bracket in the first position is a literal.
         for (var isFirst = true; isFirst || !Accept("]"); isFirst = false)
         {
@@ -211,7 +214,8 @@ internal sealed class PatternParser(string text)
         if (!Rest.StartsWith("[:")) return null;
         var length = Rest[2..Math.Min(Rest.Length, NameLengthMax)].IndexOf(":]");
         if (length < 0) return null;
-        var (start, name) = (_position, Rest.Slice(2, length).ToString());
+        var start = _position;
+        var name = Rest.Slice(2, length).ToString();
         _position += length + 4;
         var isNegated = name.StartsWith('^');
         return (CharacterSet.Posix(isNegated ? name[1..] : name)
@@ -222,7 +226,8 @@ internal sealed class PatternParser(string text)
     private (CharacterSet, bool)? ReadNamedSet()
     {
         if (Rest is not ['\\', var letter, ..] || !"dDsSwWpP".Contains(letter)) return null;
-        var (start, isNegated) = (_position, char.IsAsciiLetterUpper(letter));
+        var start = _position;
+        var isNegated = char.IsAsciiLetterUpper(letter);
         _position += 2;
         switch (letter)
         {
@@ -235,7 +240,12 @@ internal sealed class PatternParser(string text)
         }
 
         var name = ReadBraced() ?? (Rest.IsEmpty ? "" : text[_position++].ToString());
-        if (name.StartsWith('^')) (name, isNegated) = (name[1..], !isNegated);
+        if (name.StartsWith('^'))
+        {
+            name = name[1..];
+            isNegated = !isNegated;
+        }
+
         return (CharacterSet.Unicode(name) ?? throw Error("invalid character class range", start), isNegated);
     }
 

@@ -117,7 +117,8 @@ internal sealed class PatternProgram
     // x{2,4} is xx(x(x)?)?, x{2,} is xx+, and x* is (x+)?.
     private void EmitRepeat(RepeatNode repeat)
     {
-        var (forks, lastBody) = (new List<int>(), 0);
+        var forks = new List<int>();
+        var lastBody = 0;
         for (var i = 0; i < (repeat.Max ?? Math.Max(1, repeat.Min)); i++)
         {
             if (i >= repeat.Min) forks.Add(Reserve());

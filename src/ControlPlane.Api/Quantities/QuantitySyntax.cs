@@ -81,7 +81,9 @@ internal static class QuantitySyntax
     private static bool TryReadSuffix(ReadOnlySpan<char> suffix, out QuantityFormat format, out int binaryPower,
         out int decimalPower)
     {
-        (format, binaryPower, decimalPower) = (QuantityFormat.DecimalSuffix, 0, 0);
+        format = QuantityFormat.DecimalSuffix;
+        binaryPower = 0;
+        decimalPower = 0;
         for (var i = 0; i < DecimalSuffixes.Length; i++)
         {
             if (!suffix.SequenceEqual(DecimalSuffixes[i])) continue;
@@ -92,7 +94,8 @@ internal static class QuantitySyntax
         for (var i = 1; i < BinarySuffixes.Length; i++)
         {
             if (!suffix.SequenceEqual(BinarySuffixes[i])) continue;
-            (format, binaryPower) = (QuantityFormat.BinarySuffix, i);
+            format = QuantityFormat.BinarySuffix;
+            binaryPower = i;
             return true;
         }
 

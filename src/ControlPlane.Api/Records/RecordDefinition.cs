@@ -73,7 +73,7 @@ internal static class RecordDefinition
             version["additionalPrinterColumns"] = columns;
         }
 
-        return new(CustomResourceDefinition.Resource, new()
+        return new(CustomResourceDefinition.Resource, new JsonObject()
         {
             ["apiVersion"] = CustomResourceDefinition.Resource.Kind.ApiVersion,
             ["kind"] = CustomResourceDefinition.Resource.Kind.Kind,

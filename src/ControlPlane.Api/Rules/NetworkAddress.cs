@@ -44,7 +44,8 @@ public readonly record struct NetworkAddress(UInt128 Value, int BitCount)
             var digits = part.AsSpan(radix == 16 ? 2 : 0);
             if (digits.IsEmpty) return null;
             // The last part fills the remaining bytes.
-            var (number, bitCount) = (0L, index == parts.Length - 1 ? 32 - 8 * index : 8);
+            var number = 0L;
+            var bitCount = index == parts.Length - 1 ? 32 - 8 * index : 8;
             foreach (var character in digits)
             {
                 var digit = "0123456789abcdef".AsSpan(0, radix).IndexOf(char.ToLowerInvariant(character));
@@ -66,11 +67,16 @@ public readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         if (BitCount == 32) return $"{bytes[12]}.{bytes[13]}.{bytes[14]}.{bytes[15]}";
         var words = new ushort[WordCount];
         for (var i = 0; i < WordCount; i++) words[i] = BinaryPrimitives.ReadUInt16BigEndian(bytes[(2 * i)..]);
-        var (gap, gapLength) = (0, 0);
+        var gap = 0;
+        var gapLength = 0;
         for (var i = 0; i < WordCount; i++)
         {
             var length = words.AsSpan(i).IndexOfAnyExcept((ushort)0) is var end and >= 0 ? end : WordCount - i;
-            if (length > gapLength) (gap, gapLength) = (i, length);
+            if (length > gapLength)
+            {
+                gap = i;
+                gapLength = length;
+            }
         }
 
         var groups = words.Select(word => word.ToString("x", CultureInfo.InvariantCulture)).ToList();

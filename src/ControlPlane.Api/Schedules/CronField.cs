@@ -56,7 +56,8 @@ internal readonly struct CronField(ulong bits, bool isWildcard)
         var isWildcard = hyphened[0] is "*" or "?";
         if (isWildcard)
         {
-            (start, end) = (bounds.Min, bounds.Max);
+            start = bounds.Min;
+            end = bounds.Max;
         }
         else
         {

@@ -27,7 +27,11 @@ public sealed class CronSchedule
     private CronSchedule(
         CronField minutes, CronField hours, CronField daysOfMonth, CronField months, CronField daysOfWeek)
     {
-        (_minutes, _hours, _daysOfMonth, _months, _daysOfWeek) = (minutes, hours, daysOfMonth, months, daysOfWeek);
+        _minutes = minutes;
+        _hours = hours;
+        _daysOfMonth = daysOfMonth;
+        _months = months;
+        _daysOfWeek = daysOfWeek;
     }
 
     private CronSchedule(TimeSpan every) => _every = every;
@@ -72,12 +76,14 @@ public sealed class CronSchedule
     {
         try
         {
-            (schedule, error) = (Parse(text), null);
+            schedule = Parse(text);
+            error = null;
             return true;
         }
         catch (FormatException rejected)
         {
-            (schedule, error) = (null, rejected.Message);
+            schedule = null;
+            error = rejected.Message;
             return false;
         }
     }

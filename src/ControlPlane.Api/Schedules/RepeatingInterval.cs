@@ -80,7 +80,8 @@ internal sealed class RepeatingInterval
     /// </param>
     public DateTimeOffset? Next(DateTimeOffset after, TimeZoneInfo zone)
     {
-        var (low, high) = (0L, _count);
+        var low = 0L;
+        var high = _count;
         while (low < high)
         {
             var middle = low + (high - low) / 2;

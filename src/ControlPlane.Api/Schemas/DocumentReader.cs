@@ -180,7 +180,8 @@ public static class DocumentReader
     {
         RequireString(document, "apiVersion", expected.ApiVersion, expected);
         RequireString(document, "kind", expected.Kind, expected);
-        var (apiVersion, kind) = (document.Text("apiVersion"), document.Text("kind"));
+        var apiVersion = document.Text("apiVersion");
+        var kind = document.Text("kind");
         var sent = GroupVersionKind.From(
             apiVersion.Length == 0 ? expected.ApiVersion : apiVersion, kind.Length == 0 ? expected.Kind : kind);
         if (sent != expected)

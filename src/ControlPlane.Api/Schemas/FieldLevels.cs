@@ -16,7 +16,8 @@ internal sealed class FieldLevels(JsonElement levels)
     {
         var highest = (Level: 0, Cause: "");
         if (resource.Custom is not null) return highest;
-        var (root, schema) = (ObjectCheck.Of(document), SchemaCatalog.BuiltIn.Of(resource));
+        var root = ObjectCheck.Of(document);
+        var schema = SchemaCatalog.BuiltIn.Of(resource);
         SchemaWalk.Visit(root, schema, Visit);
         if (root.Child("status") is { } status && schema.Fields.TryGetValue("status", out var statusField))
         {

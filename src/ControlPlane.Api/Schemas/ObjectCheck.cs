@@ -44,7 +44,8 @@ internal sealed class ObjectCheck
 
     public string PathOf(FieldRef field)
     {
-        var (own, last) = (Parent?.PathOf((Name, _index)) ?? "", field.ToString());
+        var own = Parent?.PathOf((Name, _index)) ?? "";
+        var last = field.ToString();
         return own.Length == 0 ? last : last.Length == 0 ? own : $"{own}.{last}";
     }
 

@@ -16,7 +16,7 @@ internal sealed class SchemaCatalog
     private readonly Dictionary<GroupVersionKind, string> _names = [];
 
     /// <summary>The built-in types.</summary>
-    public static SchemaCatalog BuiltIn { get; } = new(new(EmbeddedFacts.Read("schemas.json")));
+    public static SchemaCatalog BuiltIn { get; } = new(new FactTable(EmbeddedFacts.Read("schemas.json")));
 
     private SchemaCatalog(FactTable types)
     {

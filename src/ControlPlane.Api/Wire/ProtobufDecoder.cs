@@ -37,7 +37,8 @@ internal sealed class ProtobufDecoder
 
     private static (string ApiVersion, string Kind, byte[] Raw) ReadEnvelope(ReadOnlySpan<byte> bytes)
     {
-        var (apiVersion, kind) = ("", "");
+        var apiVersion = "";
+        var kind = "";
         ReadOnlySpan<byte> raw = [];
         var reader = new ProtobufReader(bytes, "the envelope");
         while (!reader.IsAtEnd)
@@ -78,7 +79,8 @@ internal sealed class ProtobufDecoder
 
     private static (string ApiVersion, string Kind) ReadTypeMeta(ReadOnlySpan<byte> bytes)
     {
-        var (apiVersion, kind) = ("", "");
+        var apiVersion = "";
+        var kind = "";
         var reader = new ProtobufReader(bytes, "the envelope's typeMeta");
         while (!reader.IsAtEnd)
         {

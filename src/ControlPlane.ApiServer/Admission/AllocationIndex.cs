@@ -25,7 +25,8 @@ internal sealed class AllocationIndex<T>(ResourceDescriptor resource, Func<Recor
     public void MoveTo(StoreView view)
     {
         // Unset meanwhile, so that the counts are rebuilt after an exception.
-        (var before, _slice) = (_slice, null);
+        var before = _slice;
+        _slice = null;
         if (before is null) _counts.Clear();
         var slice = view.Slice(_start, ObjectKeys.EndOf(_start));
         foreach (var (removed, added) in slice.ChangesFrom(before ?? RangeSlice.Empty))

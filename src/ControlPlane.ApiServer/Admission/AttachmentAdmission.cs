@@ -23,7 +23,8 @@ internal sealed class AttachmentAdmission : AdmissionPlugin
     public override void Validate(AdmissionRequest request)
     {
         var spec = (request.Object ?? request.OldObject).At("spec");
-        var (name, node) = (spec.Text("source", "persistentVolumeName"), spec.Text("nodeName"));
+        var name = spec.Text("source", "persistentVolumeName");
+        var node = spec.Text("nodeName");
         if (name == "" || request.View.Find(PersistentVolume.Resource, null, name) is not { } record) return;
         var volume = StoredObjects.ToObject(PersistentVolume.Resource, record).As<PersistentVolume>();
         if (volume.DriverSource is not { } source) return;

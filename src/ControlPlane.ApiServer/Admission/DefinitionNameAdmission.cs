@@ -30,7 +30,8 @@ internal sealed class DefinitionNameAdmission(PipelineContext context) : Admissi
     /// <returns>The comparison that guarantees they are still free at commit.</returns>
     private static Compare Admit(JsonObject definition, StoredValueValidator values, StoreView view, DateTimeOffset now)
     {
-        var (name, group) = (definition.Text("metadata", "name"), definition.Text("spec", "group"));
+        var name = definition.Text("metadata", "name");
+        var group = definition.Text("spec", "group");
         // A definition is named "plural.group".
         var suffix = Encoding.UTF8.GetBytes($".{group}");
         var others = view.Range(Start, End).Where(record => record.Key.Span.EndsWith(suffix))

@@ -47,7 +47,8 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
     // Both volumes are preconditions, so a deposed leader cannot commit a move that its successor has undone.
     public override void Commit(AdmissionRequest request)
     {
-        var (before, after) = (request.OldObject.Text("spec", "volumeName"), request.Object.Text("spec", "volumeName"));
+        var before = request.OldObject.Text("spec", "volumeName");
+        var after = request.Object.Text("spec", "volumeName");
         if (before == "" || before == after) return;
         if (request.View.Find(PersistentVolume.Resource, null, before) is not { } source
             || request.View.Find(PersistentVolume.Resource, null, after) is not { } copy

@@ -74,7 +74,12 @@ internal sealed class NodeAdmission : AdmissionPlugin
         var size = new Ipv4Range(0, cluster.NodePrefixLength).Count;
         lock (_gate)
         {
-            if (_prefixLength != cluster.NodePrefixLength) (_index, _prefixLength) = (null, cluster.NodePrefixLength);
+            if (_prefixLength != cluster.NodePrefixLength)
+            {
+                _index = null;
+                _prefixLength = cluster.NodePrefixLength;
+            }
+
             (_index ??= new(Node.Resource, RangesOf)).MoveTo(view);
             foreach (var pods in cluster.Pods)
             {

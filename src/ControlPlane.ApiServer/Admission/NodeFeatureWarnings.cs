@@ -122,7 +122,8 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
 
     private bool AnyNode(Func<NodeRuntime, bool> qualifies)
     {
-        var (count, hasRealNode) = (0, false);
+        var count = 0;
+        var hasRealNode = false;
         foreach (var record in view.Range(Start, End))
         {
             if (++count > NodesReadMax) return true;

@@ -28,7 +28,8 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
 
     public override void Commit(AdmissionRequest request)
     {
-        var (view, @namespace) = (request.View, request.Namespace);
+        var view = request.View;
+        var @namespace = request.Namespace;
         if (request.Resource == ResourceQuota.Resource && request.Target.WritesObject)
         {
             Count(request.Object!, context.Values, view, context.Kinds.At(view), @namespace!);
@@ -58,7 +59,9 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
     private static IReadOnlyCollection<Replacement> Charge(
         StoredValueValidator values, AdmissionRequest request, JsonObject? after)
     {
-        var (view, resource, @namespace) = (request.View, request.Resource, request.Namespace);
+        var view = request.View;
+        var resource = request.Resource;
+        var @namespace = request.Namespace;
         var before = request.OldObject;
         if (@namespace is null || CountOf(view, ResourceQuota.Resource, @namespace) == 0) return [];
         if (before is not null && after is not null && !QuotaUsage.MayDiffer(resource, before, after)) return [];
@@ -71,8 +74,8 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
                 : StoredObjects.ToObject(ResourceQuota.Resource, charged).As<ResourceQuota>();
             // `Count` includes the quota itself. A transaction cannot both delete a quota and update its usage.
             if (resource == ResourceQuota.Resource && quota.Metadata.Name == before?.Metadata().Text("name")) continue;
-            var (previous, next) =
-                (QuotaUsage.Of(quota.Spec, resource, before), QuotaUsage.Of(quota.Spec, resource, after));
+            var previous = QuotaUsage.Of(quota.Spec, resource, before);
+            var next = QuotaUsage.Of(quota.Spec, resource, after);
             var used = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
             var increase = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
             foreach (var name in (quota.Spec.Hard ?? new Dictionary<string, string>()).Keys)

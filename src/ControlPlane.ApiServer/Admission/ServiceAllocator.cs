@@ -36,7 +36,9 @@ internal sealed class ServiceAllocator
         _before = request.OldObject.Object("spec") ?? [];
         var metadata = request.Object!.Metadata();
         _name = $"{metadata.Text("namespace")}/{metadata.Text("name")}";
-        (_view, _warnings, _index) = (request.View, request.Warnings, index);
+        _view = request.View;
+        _warnings = request.Warnings;
+        _index = index;
         _stored = _view.Get(ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name")));
     }
 
@@ -47,7 +49,8 @@ internal sealed class ServiceAllocator
     /// <exception cref="ApiException">422 for an address or port that is already allocated or out of range.</exception>
     public static bool Admit(AdmissionRequest request, AllocationIndex<ServiceAllocation> index)
     {
-        var (admission, service) = (new ServiceAllocator(request, index), request.Object!);
+        var admission = new ServiceAllocator(request, index);
+        var service = request.Object!;
         admission.AdmitAddress();
         admission.AdmitPorts();
         admission.CheckNamespaceLimit(service.Text("metadata", "namespace"));
@@ -86,7 +89,8 @@ internal sealed class ServiceAllocator
 
     private void AdmitAddress()
     {
-        var (given, before) = (_spec.Text("clusterIP"), _before.Text("clusterIP"));
+        var given = _spec.Text("clusterIP");
+        var before = _before.Text("clusterIP");
         if (_spec.Text("type") == "ExternalName")
         {
             // Release the previous address, but reject one that this request set.
@@ -171,7 +175,8 @@ internal sealed class ServiceAllocator
         for (var i = 0; i < ports.Count; i++)
         {
             var port = ports[i];
-            var (given, before) = (port.Number("nodePort") ?? 0, stored[KeyOf(port)].FirstOrDefault());
+            var given = port.Number("nodePort") ?? 0;
+            var before = stored[KeyOf(port)].FirstOrDefault();
             // A LoadBalancer that allocates no node ports can still request some.
             if (!HasNodePorts(_spec) && !(_spec.Text("type") == "LoadBalancer" && given > 0))
             {
@@ -222,7 +227,8 @@ internal sealed class ServiceAllocator
     // A namespace that is over the limit keeps its ports, and can exchange them.
     private void CheckNamespaceLimit(string @namespace)
     {
-        var (count, before) = (ReservedPortsOf(_spec).Count, ReservedPortsOf(_before).Count);
+        var count = ReservedPortsOf(_spec).Count;
+        var before = ReservedPortsOf(_before).Count;
         if (count <= before || !IsIsolated) return;
         var used = CountInOthers(new ServiceAllocation.PortOfNamespace(@namespace));
         if (used + count <= NodePortsPerNamespaceMax) return;

@@ -81,7 +81,8 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             await SendAsync(new() { Settings = _settings = connections.Settings }, cancellationToken);
             while (await _socket.ReceiveAsync(cancellationToken) is var (type, bytes))
             {
-                (_isHandling, _pingResult) = (type != WebSocketMessageType.Text, PingResult.Responded);
+                _isHandling = type != WebSocketMessageType.Text;
+                _pingResult = PingResult.Responded;
                 if (type == WebSocketMessageType.Text)
                 {
                     await HandleAsync(
@@ -180,7 +181,8 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         if (message?.Hello is { } hello)
         {
             RequireOwn(hello.Nodes);
-            (HasPing, IsOnlyStream) = (hello.HasPing, hello.IsOnlyStream);
+            HasPing = hello.HasPing;
+            IsOnlyStream = hello.IsOnlyStream;
             connections.Register(this, _nodes = [.. (hello.IsMore ? _nodes : []).Union(hello.Nodes)]);
         }
 

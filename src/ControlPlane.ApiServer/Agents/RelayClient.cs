@@ -45,7 +45,8 @@ internal sealed class RelayClient(RelayPeer peer, Func<SslClientAuthenticationOp
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(OpenTimeout);
         var socket = new ClientWebSocket();
-        (socket.Options.KeepAliveInterval, socket.Options.KeepAliveTimeout) = (KeepAlive, keepAliveTimeout);
+        socket.Options.KeepAliveInterval = KeepAlive;
+        socket.Options.KeepAliveTimeout = keepAliveTimeout;
         socket.Options.HttpVersion = http == _shared ? HttpVersion.Version20 : HttpVersion.Version11;
         socket.Options.HttpVersionPolicy = HttpVersionPolicy.RequestVersionExact;
         socket.Options.SetRequestHeader("Host", HttpHandlers.ResumableHostOf(peer.Url));

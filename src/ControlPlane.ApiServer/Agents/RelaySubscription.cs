@@ -64,7 +64,9 @@ internal sealed class RelaySubscription(RelayPeer peer, AgentConnections connect
 
     private void Handle(RelayMessage message, RelayLink link, RelayClient client, CancellationToken unlinked)
     {
-        var (id, time, agent) = (message.Agent, connections.Time, _agents.GetValueOrDefault(message.Agent));
+        var id = message.Agent;
+        var time = connections.Time;
+        var agent = _agents.GetValueOrDefault(message.Agent);
         if (message.Nodes is { } nodes)
         {
             agent ??= _agents[id] = new(id, link, client, time, unlinked)

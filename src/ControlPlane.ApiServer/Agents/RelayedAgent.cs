@@ -52,7 +52,8 @@ internal sealed class RelayedAgent(
     public async Task<AgentResponse> RequestAsync(AgentStreamMessage request, CancellationToken cancellationToken)
     {
         var socket = await client.OpenRequestAsync(id, cancellationToken);
-        var (ending, copying) = (CancellationTokenSource.CreateLinkedTokenSource(unlinked), Task.CompletedTask);
+        var ending = CancellationTokenSource.CreateLinkedTokenSource(unlinked);
+        var copying = Task.CompletedTask;
         var response = new AgentResponse(async () =>
         {
             await ending.CancelAsync();

@@ -81,10 +81,10 @@ internal sealed class ApiServiceRegistry(PipelineContext context)
         return new(
             document.Text("metadata", "name"),
             document.Text("metadata", "uid"),
-            new(spec.Text("group"), spec.Text("version"), spec.Number("groupPriorityMinimum") ?? 0,
+            new RemoteApi(spec.Text("group"), spec.Text("version"), spec.Number("groupPriorityMinimum") ?? 0,
                 spec.Number("versionPriority") ?? 0, null, null),
             BackendAddress.Of(spec),
-            new(condition.Text("status") == "True", condition.Text("reason"), condition.Text("message")));
+            new Availability(condition.Text("status") == "True", condition.Text("reason"), condition.Text("message")));
     }
 
     private bool IsProxied(ApiService service) => service.Backend.Service is not null

@@ -109,7 +109,7 @@ internal sealed partial class AvailabilityMonitor(
         }
 
         ProbeOutcome Result(bool isAvailable, string reason, string message) =>
-            new(service, Time.GetTimestamp(), new(isAvailable, reason, message));
+            new(service, Time.GetTimestamp(), new Availability(isAvailable, reason, message));
     }
 
     // OpenAPI is optional. Clients follow the URL, so it must stay within the API's own path.

@@ -32,7 +32,9 @@ public sealed class AuditRecord
     internal AuditRecord(AuditLog log, AuditRule rule, Caller caller, AccessRequest access, AuditOrigin origin,
         string? uri, string? version)
     {
-        (_log, _rule, _access) = (log, rule, access);
+        _log = log;
+        _rule = rule;
+        _access = access;
         Id = origin.Id ?? Guid.NewGuid().ToString();
         version ??= access.Version;
         _event = new()
@@ -94,7 +96,8 @@ public sealed class AuditRecord
         if (error is not null)
         {
             var status = _event.ObjectOrNew("responseStatus");
-            (status["status"], status["reason"]) = ("Failure", error.Reason);
+            status["status"] = "Failure";
+            status["reason"] = error.Reason;
             // A validation error quotes the invalid value.
             if (!AuditPolicy.IsSensitive(_access)) status["message"] = error.Message;
         }
@@ -137,7 +140,8 @@ public sealed class AuditRecord
     internal void SetResponse(GroupVersionKind kind, IEnumerable<ResourceObject> items)
     {
         if (!Includes(AuditLevel.RequestResponse)) return;
-        var (list, size) = (new JsonArray(), 0);
+        var list = new JsonArray();
+        var size = 0;
         foreach (var item in items.TakeWhile(item => (size += item.Content.Length) <= BodySizeBytesMax))
         {
             list.Add(Parse(item.Json.Span));
@@ -151,11 +155,13 @@ public sealed class AuditRecord
     internal void Write(AuditStage stage, int? code)
     {
         if (_isComplete || _rule.OmitStages.Contains(stage)) return;
-        (_event["stage"], _event["stageTimestamp"]) = (stage.ToString(), Timestamps.FormatMicro(_log.Now));
+        _event["stage"] = stage.ToString();
+        _event["stageTimestamp"] = Timestamps.FormatMicro(_log.Now);
         if (code is not null)
         {
             var status = _event.ObjectOrNew("responseStatus");
-            (status["metadata"], status["code"]) = (new JsonObject(), code);
+            status["metadata"] = new JsonObject();
+            status["code"] = code;
         }
 
         foreach (var (key, value) in _annotations) _event.ObjectOrNew("annotations")[key] = value;

@@ -28,7 +28,8 @@ public sealed class RotatingFile(string path, long sizeBytesMax, int backupCount
         if (sizeBytesMax > 0 && size > 0 && size + line.Length > sizeBytesMax)
         {
             Rotate();
-            (_file, size) = (Open(), 0);
+            _file = Open();
+            size = 0;
         }
 
         try

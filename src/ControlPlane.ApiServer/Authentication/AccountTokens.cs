@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.ServiceAccounts;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Authentication;
 
@@ -8,6 +9,7 @@ public static class AccountTokens
     /// <summary>Returns a token for this API that is valid until it expires or the account is deleted.</summary>
     public static string IssueFor(this TokenIssuer issuer, ServiceAccount account, TimeSpan lifetime) =>
         issuer.IssueForAccount(
-            new(new(ServiceAccount.Resource, account.Metadata.Namespace, account.Metadata.Name), account.Metadata.Uid),
+            new(new ResourceKey(ServiceAccount.Resource, account.Metadata.Namespace,
+                account.Metadata.Name), account.Metadata.Uid),
             [], [ServiceAccountTokens.Issuer], (long)lifetime.TotalSeconds).Token;
 }

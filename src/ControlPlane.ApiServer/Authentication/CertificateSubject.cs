@@ -13,7 +13,8 @@ internal sealed record CertificateSubject(string User, ImmutableArray<string> Gr
     /// <exception cref="FormatException">The subject is malformed.</exception>
     public static CertificateSubject Of(X500DistinguishedName subject)
     {
-        var (user, groups) = ("", ImmutableArray.CreateBuilder<string>());
+        var user = "";
+        var groups = ImmutableArray.CreateBuilder<string>();
         try
         {
             // Go writes several groups as one multi-valued RDN, which X500DistinguishedName cannot enumerate.

@@ -54,7 +54,8 @@ internal static class ServiceAccountTokens
     {
         var own = claims[Private];
         var account = Find(ServiceAccount.Resource)!;
-        var (pod, node) = (Find(Pod.Resource), Find(Node.Resource));
+        var pod = Find(Pod.Resource);
+        var node = Find(Node.Resource);
         var extra = ImmutableDictionary.CreateBuilder<string, ImmutableArray<string>>();
         extra[ExtraPrefix + "credential-id"] = [$"JTI={claims.Text("jti")}"];
         foreach (var (key, uid) in new[] { pod, node }.OfType<BoundObject>())
@@ -67,7 +68,8 @@ internal static class ServiceAccountTokens
             new((pod ?? node ?? Find(Secret.Resource)) is { } bound ? [account, bound] : [account]));
 
         BoundObject? Find(ResourceDescriptor resource) => own.Object(resource.Singular) is not { } reference ? null
-            : new(new(resource, resource.IsNamespaced ? own.Text("namespace") : null, reference.Text("name")),
+            : new(new ResourceKey(resource, resource.IsNamespaced ? own.Text("namespace") : null,
+                reference.Text("name")),
                 reference.Text("uid"));
     }
 
@@ -78,7 +80,7 @@ internal static class ServiceAccountTokens
         return (CallerOf(account), new([account, Find(Secret.Resource, "secret")]));
 
         BoundObject Find(ResourceDescriptor resource, string claim) => new(
-            new(resource, claims.Text(Legacy + "namespace"), claims.Text($"{Legacy}{claim}.name")),
+            new ResourceKey(resource, claims.Text(Legacy + "namespace"), claims.Text($"{Legacy}{claim}.name")),
             claims.Text($"{Legacy}{claim}.uid"));
     }
 

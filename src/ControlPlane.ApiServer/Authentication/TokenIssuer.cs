@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Authentication;
 
@@ -24,10 +25,12 @@ public sealed class TokenIssuer(Func<IReadOnlyList<byte[]>> keys, TimeProvider t
     /// <param name="current">The token in the Secret, or null. Returned if its objects and key are current.</param>
     public async Task<string> IssueForSecretAsync(Secret secret, ServiceAccount account, string? current)
     {
-        var (ofSecret, ofAccount) = (secret.Metadata, account.Metadata);
+        var ofSecret = secret.Metadata;
+        var ofAccount = account.Metadata;
         var claims = ServiceAccountTokens.LegacyClaims(
-            new(new(ServiceAccount.Resource, ofAccount.Namespace, ofAccount.Name), ofAccount.Uid),
-            new(new(Secret.Resource, ofSecret.Namespace, ofSecret.Name), ofSecret.Uid));
+            new(new ResourceKey(ServiceAccount.Resource, ofAccount.Namespace, ofAccount.Name),
+                ofAccount.Uid),
+            new(new ResourceKey(Secret.Resource, ofSecret.Namespace, ofSecret.Name), ofSecret.Uid));
         return current is not null && await Signer.VerifyAsync(current) is var (present, keyId)
             && keyId == Signer.SigningKeyId && JsonNode.DeepEquals(present, claims) ? current : Signer.Sign(claims);
     }
@@ -83,7 +86,9 @@ public sealed class TokenIssuer(Func<IReadOnlyList<byte[]>> keys, TimeProvider t
     {
         var now = time.GetUtcNow().ToUnixTimeSeconds();
         claims.SetTexts("aud", audiences);
-        (claims["iat"], claims["nbf"], claims["exp"]) = (now, now, now + lifetimeSeconds);
+        claims["iat"] = now;
+        claims["nbf"] = now;
+        claims["exp"] = now + lifetimeSeconds;
         claims["jti"] = Guid.NewGuid().ToString();
         return (Signer.Sign(claims), DateTimeOffset.FromUnixTimeSeconds(now + lifetimeSeconds));
     }

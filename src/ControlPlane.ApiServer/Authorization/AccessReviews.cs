@@ -53,7 +53,8 @@ internal sealed class AccessReviews(ClusterAuthorizer authorizer)
     private static void Validate(ResourceDescriptor resource, string? @namespace, JsonObject? spec, Caller subject)
     {
         var errors = new FieldErrors();
-        var (attributes, path) = (spec.Object("resourceAttributes"), spec.Object("nonResourceAttributes"));
+        var attributes = spec.Object("resourceAttributes");
+        var path = spec.Object("nonResourceAttributes");
         if (attributes is not null && path is not null)
         {
             errors.Invalid(

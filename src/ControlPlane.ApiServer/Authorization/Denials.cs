@@ -22,11 +22,11 @@ public static partial class Denials
         if (!request.IsResource) return ApiErrors.ForbiddenPath($"{who} path \"{request.Path}\"{remedy}");
         var subject = request.Name is null ? QualifiedName(request) : $"{QualifiedName(request)} \"{request.Name}\"";
         var scope = request.Namespace is null ? "at the cluster scope" : $"in the namespace \"{request.Namespace}\"";
-        return new(new(
+        return new(new ApiStatus(
             403, "Forbidden",
             $"{subject} is forbidden: {who} resource \"{request.ResourcePath}\" in API group \"{request.Group}\""
                 + $" {scope}{remedy}",
-            new(request.Name, request.Group, request.Resource, null, [])));
+            new ApiStatusDetails(request.Name, request.Group, request.Resource, null, [])));
     }
 
     private static string RemedyFor(Caller caller, in AccessRequest request)

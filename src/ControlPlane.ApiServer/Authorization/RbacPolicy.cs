@@ -120,15 +120,18 @@ internal sealed class RbacPolicy
     {
         public static Binding Read(JsonObject binding)
         {
-            var (@namespace, name) = (binding.Text("metadata", "namespace"), binding.Text("metadata", "name"));
-            var (roleKind, roleName) = (binding.Text("roleRef", "kind"), binding.Text("roleRef", "name"));
+            var @namespace = binding.Text("metadata", "namespace");
+            var name = binding.Text("metadata", "name");
+            var roleKind = binding.Text("roleRef", "kind");
+            var roleName = binding.Text("roleRef", "name");
             var reason = $"RBAC: allowed by {binding.Text("kind")}"
                 + $" \"{(@namespace.Length == 0 ? name : $"{name}/{@namespace}")}\" of {roleKind} \"{roleName}\" to";
             return new(@namespace, roleKind, roleName, [.. binding.Items("subjects").Select(SubjectOf)]);
 
             Subject SubjectOf(JsonObject subject)
             {
-                var (kind, subjectName) = (subject.Text("kind"), subject.Text("name"));
+                var kind = subject.Text("kind");
+                var subjectName = subject.Text("name");
                 if (kind != "ServiceAccount")
                 {
                     return new(kind == "Group", subjectName, $"{reason} {kind} \"{subjectName}\"");

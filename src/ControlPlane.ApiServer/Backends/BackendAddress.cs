@@ -18,7 +18,8 @@ internal sealed record BackendAddress(string Url, ServiceTarget? Service, string
     /// <summary>Reads a webhook's <c>clientConfig</c> or an APIService's <c>spec</c>.</summary>
     public static BackendAddress Of(JsonObject? config)
     {
-        var (bundle, isInsecure) = (config.Text("caBundle"), config.Flag("insecureSkipTLSVerify") == true);
+        var bundle = config.Text("caBundle");
+        var isInsecure = config.Flag("insecureSkipTLSVerify") == true;
         if (config.Object("service") is not { } service) return new(config.Text("url"), null, bundle, isInsecure);
         var target = new ServiceTarget(
             service.Text("namespace"), service.Text("name"), (int)(service.Number("port") ?? 443));

@@ -39,8 +39,11 @@ public sealed class InProcessClient : IResourceClient
     // A server has only a few dozen in-process watches. Agents and kubectl use HTTP.
     private ImmutableArray<OpenWatch> _watches = [];
 
-    internal InProcessClient(ApiPipeline pipeline, Caller? caller = null) =>
-        (_pipeline, _caller) = (pipeline, caller ?? Caller.Server);
+    internal InProcessClient(ApiPipeline pipeline, Caller? caller = null)
+    {
+        _pipeline = pipeline;
+        _caller = caller ?? Caller.Server;
+    }
 
     /// <summary>Returns a client whose requests are authorized and admitted as another user.</summary>
     public InProcessClient For(Caller caller) => new(_pipeline, caller) { _term = _term };

@@ -1,7 +1,9 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
@@ -22,7 +24,8 @@ public sealed class ScratchApi : IAsyncDisposable
 
     public ScratchApi()
     {
-        _pipeline = new(_store, KindTable.Served, TimeProvider.System, new(), new(), NullLogger.Instance);
+        _pipeline = new(_store, KindTable.Served, TimeProvider.System, new IdSource(),
+            new NodeLossTimes(), NullLogger.Instance);
         Client = new InProcessClient(_pipeline);
     }
 

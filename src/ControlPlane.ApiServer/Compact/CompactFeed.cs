@@ -125,7 +125,8 @@ internal sealed class CompactFeed(CompactTable table, IReplicatedStore store, Ti
             // Fail the watches, whose requests log the error. The next watch starts this loop again.
             await _gate.WaitAsync();
             var old = _log;
-            (_log, _publishing) = (new(old.Floor, old.Batches, old.Bookmark), null);
+            _log = new(old.Floor, old.Batches, old.Bookmark);
+            _publishing = null;
             old.Replaced.SetException(error);
             _gate.Release();
         }
@@ -175,7 +176,8 @@ internal sealed class CompactFeed(CompactTable table, IReplicatedStore store, Ti
         var (floor, batches) = table.BuiltAt > old.Floor ? (table.BuiltAt, []) : (old.Floor, old.Batches);
         while (batches.Length >= BatchCountMax || batches.Sum(batch => batch.Events.Length) > SizeBytesMax)
         {
-            (floor, batches) = (batches[0].Revision, batches.RemoveAt(0));
+            floor = batches[0].Revision;
+            batches = batches.RemoveAt(0);
         }
 
         if (floor > old.Floor) _catchUps.Clear();

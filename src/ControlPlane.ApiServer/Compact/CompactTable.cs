@@ -68,7 +68,8 @@ internal sealed class CompactTable(Selection selection, Func<Record, Record> red
     /// <param name="view">Not older than the table.</param>
     public CompactBatch? EncodeSince(long after, StoreView view)
     {
-        var (prefix, changed) = (ObjectKeys.Prefix(selection.Resource, null), new Dictionary<string, Entry>());
+        var prefix = ObjectKeys.Prefix(selection.Resource, null);
+        var changed = new Dictionary<string, Entry>();
         for (var through = after; through < Revision;)
         {
             if (view.ReadChanges(new(through), ChangesPerRead) is not ChangesOutcome.Read read) return null;

@@ -20,7 +20,9 @@ internal static class EndpointDelta
         }
 
         var indexes = old.Index().ToLookup(one => one.Item?.ToJsonString(), one => one.Index);
-        var (parts, start, end) = (new JsonArray(), 0, -1);
+        var parts = new JsonArray();
+        var start = 0;
+        var end = -1;
         foreach (var endpoint in wanted)
         {
             var index = indexes[endpoint?.ToJsonString()].FirstOrDefault(-1);

@@ -30,7 +30,8 @@ public class IdSource
 
             var uid = _random.AsSpan(_unusedLength -= UidSize, UidSize);
             // Set the version and variant bits.
-            (uid[6], uid[8]) = ((byte)((uid[6] & 0x0F) | 0x40), (byte)((uid[8] & 0x3F) | 0x80));
+            uid[6] = (byte)((uid[6] & 0x0F) | 0x40);
+            uid[8] = (byte)((uid[8] & 0x3F) | 0x80);
             return new Guid(uid, bigEndian: true).ToString();
         }
     }

@@ -20,7 +20,8 @@ internal sealed class StoreCache<T>
     /// <param name="build">Must read only the given resources. Never called concurrently.</param>
     public StoreCache(PipelineContext context, IEnumerable<ResourceDescriptor> resources, Func<StoreView, T> build)
     {
-        (_context, _build) = (context, build);
+        _context = context;
+        _build = build;
         _prefixes = [.. resources.Select(resource => ObjectKeys.Prefix(resource, null))];
         _changes = context.Changes.Subscribe(_prefixes);
     }
@@ -50,12 +51,14 @@ internal sealed class StoreCache<T>
     // A create or an update raises the newest revision, and a delete without either lowers the count.
     private (long Count, long Newest) VersionOf(StoreView view)
     {
-        var (count, newest) = (0L, 0L);
+        var count = 0L;
+        var newest = 0L;
         foreach (var prefix in _prefixes)
         {
             foreach (var record in view.Range(prefix, ObjectKeys.EndOf(prefix)))
             {
-                (count, newest) = (count + 1, Math.Max(newest, record.Modified.Value));
+                count += 1;
+                newest = Math.Max(newest, record.Modified.Value);
             }
         }
 

@@ -23,7 +23,8 @@ internal sealed class WriteConversion(ConversionWebhooks webhooks)
     /// <summary>Makes the call that the last attempt lacked.</summary>
     public Task CallAsync(CancellationToken cancellationToken)
     {
-        (var call, _pending) = (_pending!, null);
+        var call = _pending!;
+        _pending = null;
         return call(cancellationToken);
     }
 

@@ -18,7 +18,9 @@ internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<ImmutableArray<R
     /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
-        var (registry, apis, pages) = (kinds.Latest, remote(), _pages);
+        var registry = kinds.Latest;
+        var apis = remote();
+        var pages = _pages;
         if (!ReferenceEquals(pages.Registry, registry) || !pages.Remote.SequenceEqual(apis))
         {
             _pages = pages = new(registry, apis, address);
@@ -38,7 +40,8 @@ internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<ImmutableArray<R
 
     private static async Task SendAsync(HttpContext http, DiscoveryPage page)
     {
-        var (request, response) = (http.Request, http.Response);
+        var request = http.Request;
+        var response = http.Response;
         response.Headers.ETag = page.Tag;
         response.Headers.Vary = "Accept, Accept-Encoding";
         // A document whose URL contains its hash is immutable.

@@ -74,7 +74,8 @@ internal static class RemoteDiscovery
     {
         foreach (var api in apis)
         {
-            var (paths, key) = (document.ObjectOrNew("paths"), $"apis/{api.Group}/{api.Version}");
+            var paths = document.ObjectOrNew("paths");
+            var key = $"apis/{api.Group}/{api.Version}";
             if (api.OpenApiUrl is null) paths.Remove(key);
             else paths[key] = new JsonObject { ["serverRelativeURL"] = api.OpenApiUrl };
         }

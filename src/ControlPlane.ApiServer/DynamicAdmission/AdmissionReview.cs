@@ -112,7 +112,8 @@ internal sealed class AdmissionReview(Webhook webhook, string uid)
 
     private ApiStatus DenialOf(JsonObject? status)
     {
-        var (reason, details) = (status.Text("reason"), status.Object("details"));
+        var reason = status.Text("reason");
+        var details = status.Object("details");
         var why = status.Text("message") is { Length: > 0 } message ? message : reason;
         return new(
             status.Number("code") is >= 400 and <= 599 and { } code ? (int)code : 400,

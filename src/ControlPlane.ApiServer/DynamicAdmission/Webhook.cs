@@ -17,7 +17,7 @@ internal sealed class Webhook(ResourceDescriptor resource, string configuration,
     /// <summary>The resourceVersion of the configuration.</summary>
     public string Revision { get; init; } = "";
 
-    public WebhookId Id => new(new(resource, null, configuration), Revision, Name);
+    public WebhookId Id => new(new ResourceKey(resource, null, configuration), Revision, Name);
 
     public bool IsMutating { get; } = resource == Registrations.Mutating;
 
@@ -41,10 +41,10 @@ internal sealed class Webhook(ResourceDescriptor resource, string configuration,
     public string Owner => $"{resource.Singular} {configuration}";
 
     /// <summary>Returns a 500 in kube-apiserver's words, followed by the remedy.</summary>
-    public ApiException Failure(string cause) => new(new(
+    public ApiException Failure(string cause) => new(new ApiStatus(
         500, "InternalError",
         $"Internal error occurred: {cause}; " + (Backend.Plugin is { } plugin
             ? $"see: controlplane plugin describe {plugin}"
             : $"repair the webhook, or remove it with: kubectl delete {Owner}"),
-        new(null, null, null, null, [new("", "", cause)])));
+        new ApiStatusDetails(null, null, null, null, [new("", "", cause)])));
 }

@@ -63,7 +63,8 @@ internal sealed class WebhookAdmission(
         if (WebhooksFor(request) is not [_, ..] all || ReservedNames.RecordOf(request) is not null) return;
         var reviewed = new ReviewedRequest(request, context, authorizer);
         // Reinvocable webhooks that have been called, and those among them that have not seen the latest change.
-        var (called, outdated) = (new HashSet<Webhook>(), new HashSet<Webhook>());
+        var called = new HashSet<Webhook>();
+        var outdated = new HashSet<Webhook>();
         var hasChanged = false;
         foreach (var webhook in all.Where(one => one.IsMutating)) await RunAsync(webhook);
         if (!hasChanged || called.Count == 0) return;

@@ -33,7 +33,9 @@ internal sealed partial class ApiMiddleware(
     /// <param name="next">Serves the live streams and the agent streams.</param>
     public async Task InvokeAsync(HttpContext http, RequestDelegate next)
     {
-        var (started, info, caller) = (Stopwatch.GetTimestamp(), RequestInfo.Of(http.Request), Caller.Anonymous);
+        var started = Stopwatch.GetTimestamp();
+        var info = RequestInfo.Of(http.Request);
+        var caller = Caller.Anonymous;
         AuditRecord? record = null;
         Activity? span = null;
         ApiStatus? error = null;
@@ -60,7 +62,8 @@ internal sealed partial class ApiMiddleware(
         }
         finally
         {
-            var (code, duration) = (http.Response.StatusCode, Stopwatch.GetElapsedTime(started));
+            var code = http.Response.StatusCode;
+            var duration = Stopwatch.GetElapsedTime(started);
             record?.Complete(code, error);
             LogRequest(logger, info.Verb, http.Request.Path, caller.Name, code, duration.TotalMilliseconds);
             telemetry.Complete(http, info, duration, span);

@@ -73,7 +73,9 @@ public sealed class ApiServerHost : IAsyncDisposable
         Addresses = addresses;
         Client = new InProcessClient(pipeline);
         Logs = logs;
-        (Tokens, Revocations, Oidc) = (identities.Issuer, identities.Revocations, identities.Oidc);
+        Tokens = identities.Issuer;
+        Revocations = identities.Revocations;
+        Oidc = identities.Oidc;
         Images = images;
         tasks.RunCritical("watch-feeds", pipeline.Feeds.Completion.WaitAsync);
         Revocations.Start(tasks);

@@ -155,7 +155,8 @@ internal sealed partial class Bootstrap(
             LogRangeIgnored(logger, conflict.Message);
         }
 
-        var (current, wanted) = (CurrentRanges, ranges.ForNewCluster());
+        var current = CurrentRanges;
+        var wanted = ranges.ForNewCluster();
         if (ranges.NodeMaskSize is not null && wanted.NodePrefixLength != current.NodePrefixLength)
         {
             LogRangeIgnored(logger, $"--node-cidr-mask-size cannot change; the cluster has {current.NodePrefixLength}");

@@ -54,7 +54,8 @@ internal sealed class RelayCoordinator(
 
     private async Task SyncAsync(bool isReady)
     {
-        var (isAlone, hasLeader) = (context.Store.Members.Count <= 1, context.Store.Leadership.Leader is not null);
+        var isAlone = context.Store.Members.Count <= 1;
+        var hasLeader = context.Store.Leadership.Leader is not null;
         var canRelay = !isAlone && tls is not null && context.Versions.Floor >= RelayLevel;
         var self = context.Store.Leadership.Self.ToString();
         var listed = canRelay ? ListServers() : [];

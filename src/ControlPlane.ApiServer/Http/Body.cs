@@ -31,7 +31,8 @@ internal sealed class Body<T>(
     {
         if (_isTaken) return _reparse!();
         var taken = _content!;
-        (_isTaken, _content) = (true, default);
+        _isTaken = true;
+        _content = default;
         return taken;
     }
 

@@ -43,7 +43,8 @@ internal sealed class CompactEndpoint(PipelineContext context, CancellationToken
 
     private static (CompactQuery, CompactFeed) Create(
         PipelineContext context, CompactQuery query, Func<Record, Record> reduce) => (query,
-        new(new(Selection.Of(query.Resource, query.Query), reduce, context.Values), context.Store, context.Time));
+        new(new CompactTable(Selection.Of(query.Resource, query.Query), reduce, context.Values), context.Store,
+            context.Time));
 
     private static async Task ListAsync(HttpContext http, CompactFeed feed)
     {
@@ -58,7 +59,8 @@ internal sealed class CompactEndpoint(PipelineContext context, CancellationToken
 
     private static Task StartAsync(HttpContext http)
     {
-        (http.Response.ContentType, http.Response.Headers.ContentEncoding) = ("application/json", "gzip");
+        http.Response.ContentType = "application/json";
+        http.Response.Headers.ContentEncoding = "gzip";
         return http.Response.StartAsync(http.RequestAborted);
     }
 

@@ -78,7 +78,8 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
 
     private async Task<JsonObject> JoinAsync(SmallBody body, Caller caller, CancellationToken cancellationToken)
     {
-        var (node, request) = (body.Text("node"), body.Text("certificateRequest"));
+        var node = body.Text("node");
+        var request = body.Text("certificateRequest");
         var scope = ScopeOf(node);
         if (NodeScope.Of(caller) is { } own)
         {

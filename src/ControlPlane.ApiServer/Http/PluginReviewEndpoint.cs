@@ -11,7 +11,8 @@ internal sealed class PluginReviewEndpoint(PluginBackends backends, Cancellation
 {
     public async Task ServeAsync(HttpContext http)
     {
-        var (caller, plugin) = (http.Caller(), http.Request.Text("plugin"));
+        var caller = http.Caller();
+        var plugin = http.Request.Text("plugin");
         if (plugin.Length == 0) throw ApiErrors.BadRequest("plugin: is required");
         if (!caller.IsIn(Caller.Masters) && PluginUser.PluginOf(caller) != plugin)
         {

@@ -5,6 +5,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
@@ -55,6 +56,6 @@ internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
         report.TextOrNull("namespace") is { Length: > 0 } @namespace
             && report.TextOrNull("name") is { Length: > 0 } name
             && report.TryGetProperty("patch", out var patch) && patch.ValueKind == JsonValueKind.Object
-            ? new(pipeline.Admission, new(Pod.Resource, @namespace, name), patch, caller)
+            ? new(pipeline.Admission, new ResourceKey(Pod.Resource, @namespace, name), patch, caller)
             : throw ApiErrors.BadRequest($"[{index}]: a report needs the strings namespace and name, and a patch");
 }

@@ -11,7 +11,11 @@ internal sealed class RequestInfo
 {
     private const string NameField = "metadata.name=";
 
-    private RequestInfo(string path, string verb) => (Path, Verb) = (path, verb);
+    private RequestInfo(string path, string verb)
+    {
+        Path = path;
+        Verb = verb;
+    }
 
     public string Path { get; }
 

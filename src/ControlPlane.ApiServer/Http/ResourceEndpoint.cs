@@ -63,7 +63,8 @@ internal sealed class ResourceEndpoint(
 
     private async Task ServeForPodAsync(HttpContext http, RequestTarget target, string verb, Caller caller)
     {
-        var (selection, pod) = (SelectionOf(http.Request, target), http.Request.Text(NodeRestriction.PodParameter));
+        var selection = SelectionOf(http.Request, target);
+        var pod = http.Request.Text(NodeRestriction.PodParameter);
         if (selection is not { Namespace: { } space, ExactName: { Length: > 0 } name })
         {
             throw ApiErrors.ForbiddenPath($"an agent may {verb} only one of the {target.Resource.Plural}: name its "

@@ -67,12 +67,14 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, Re
         existing =>
         {
             var paths = Scales.PathsOf(target.Resource);
-            var (scale, updated) = (Scales.Of(existing, target.Resource), (JsonObject)existing.DeepClone());
+            var scale = Scales.Of(existing, target.Resource);
+            var updated = (JsonObject)existing.DeepClone();
             var wanted = request.ManagerOf(target.Resource, "scale", pipeline.Context.Now)
                 .Scale(updated, paths.SpecReplicas.AsSpan(), scale, change(scale), isApply ? request.Force : null);
             Scales.SetReplicas(updated, wanted, target.Resource);
             // Apply the caller's preconditions, if any.
-            var (metadata, given) = (updated.Metadata(), wanted.Metadata());
+            var metadata = updated.Metadata();
+            var given = wanted.Metadata();
             metadata.Remove("resourceVersion");
             foreach (var field in (ReadOnlySpan<string>)["resourceVersion", "uid"])
             {

@@ -147,7 +147,8 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
 
             for (var i = 0; i < changes.Count; i++)
             {
-                var (change, forms) = (changes[i], changes[i].Encodings);
+                var change = changes[i];
+                var forms = changes[i].Encodings;
                 // A slow reader can block here for a long time, so release the changes already sent.
                 changes[i] = default;
                 await frames.WriteAsync(output, change.Type, forms, change.Revision, cancellationToken);

@@ -120,7 +120,8 @@ internal static class WebSocketBody
                 var rest = read.Buffer;
                 while (!rest.IsEmpty)
                 {
-                    var (length, isLast) = (rest.Length, true);
+                    var length = rest.Length;
+                    var isLast = true;
                     if (framing == MessageFraming.Lines)
                     {
                         var end = rest.PositionOf((byte)'\n');

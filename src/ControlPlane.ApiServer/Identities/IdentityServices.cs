@@ -19,7 +19,8 @@ internal sealed class IdentityServices
         Issuer = new(keys ?? (() => temporary), time);
         Revocations = new(store, certificates, time);
         ITokenAuthenticator?[] chain = [new StaticTokens(staticTokens), oidc, Issuer, new JoinTokens(nodes)];
-        Authenticator = new([.. chain.OfType<ITokenAuthenticator>()], new(certificates), Revocations, time);
+        Authenticator = new([.. chain.OfType<ITokenAuthenticator>()], new ClientCertificates(certificates), Revocations,
+            time);
     }
 
     public OidcProvider? Oidc { get; }

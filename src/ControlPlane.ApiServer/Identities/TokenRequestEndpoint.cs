@@ -89,7 +89,8 @@ internal sealed class TokenRequestEndpoint(PipelineContext context, TokenIssuer 
 
     private List<BoundObject> Resolve(StoreView view, ResourceKey account, JsonObject reference)
     {
-        var (apiVersion, kind) = (reference.Text("apiVersion"), reference.Text("kind"));
+        var apiVersion = reference.Text("apiVersion");
+        var kind = reference.Text("kind");
         var resource = (apiVersion is "" or "v1" ? kind : "") switch
         {
             "Pod" => Pod.Resource,

@@ -81,13 +81,15 @@ internal sealed class BlobEndpoint(
     {
         var size = blobs.SizeOf(blob) ?? throw Unknown(blob);
         var response = http.Response;
-        (response.ContentType, response.ContentLength) = ("application/octet-stream", size);
+        response.ContentType = "application/octet-stream";
+        response.ContentLength = size;
         response.Headers[DigestHeader] = blob.Digest;
         if (http.Request.Method == "HEAD") return;
         if (http.Request.GetTypedHeaders().Range?.Ranges.ToList() is [{ From: { } first } range] && first < size)
         {
             var last = Math.Min(range.To ?? size, size - 1);
-            (response.StatusCode, response.ContentLength) = (StatusCodes.Status206PartialContent, last - first + 1);
+            response.StatusCode = StatusCodes.Status206PartialContent;
+            response.ContentLength = last - first + 1;
             response.Headers.ContentRange = $"bytes {first}-{last}/{size}";
             await response.SendFileAsync(blobs.PathOf(blob), first, response.ContentLength, http.RequestAborted);
             return;

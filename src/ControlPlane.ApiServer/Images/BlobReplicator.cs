@@ -207,7 +207,8 @@ internal sealed class BlobReplicator(
     private HttpClient NewClient(TimeSpan timeout)
     {
         var handler = HttpHandlers.Create(options.PeerTls(), ProxyPolicy.Direct);
-        (handler.ConnectTimeout, handler.PooledConnectionIdleTimeout) = (ResponseTimeout, RunLifetime);
+        handler.ConnectTimeout = ResponseTimeout;
+        handler.PooledConnectionIdleTimeout = RunLifetime;
         return new(handler) { Timeout = timeout };
     }
 

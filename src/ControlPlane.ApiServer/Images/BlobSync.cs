@@ -43,7 +43,8 @@ internal sealed class BlobSync(
         _isRequested = false;
         var view = store.Latest;
         Volatile.Write(ref _fetchedTagsRevision, TagsRevisionOf(view));
-        var (referenced, missing) = (tags.ReferencedBlobs(view), new HashSet<BlobId>());
+        var referenced = tags.ReferencedBlobs(view);
+        var missing = new HashSet<BlobId>();
         string? problem = null;
         foreach (var blob in referenced)
         {

@@ -14,7 +14,9 @@ internal sealed class BlobWriter : IDisposable
 
     public BlobWriter(BlobStore store, string namespaceUid, string path)
     {
-        (_store, NamespaceUid, _path) = (store, namespaceUid, path);
+        _store = store;
+        NamespaceUid = namespaceUid;
+        _path = path;
         store.Charge(namespaceUid, _chargedBytes = BlobStore.FileOverheadBytes);
     }
 
@@ -43,7 +45,8 @@ internal sealed class BlobWriter : IDisposable
             IsInterrupted = false;
             if (count == 0) break;
             _store.Charge(NamespaceUid, count);
-            (_chargedBytes, Length) = (_chargedBytes + count, Length + count);
+            _chargedBytes += count;
+            Length += count;
             _hash.AppendData(buffer, 0, count);
             await file.WriteAsync(buffer.AsMemory(0, count), CancellationToken.None);
 

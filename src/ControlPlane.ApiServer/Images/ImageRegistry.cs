@@ -33,14 +33,15 @@ public sealed class ImageRegistry
     internal ImageRegistry(
         ImageRegistryOptions options, ApiPipeline pipeline, ILogger logger, CancellationToken stopping)
     {
-        (_context, _logger) = (pipeline.Context, logger);
+        _context = pipeline.Context;
+        _logger = logger;
         _blobs = new(options, _context.Time);
         _replicator = new(_blobs, _context.Store, options, _context.Time, stopping);
         _tags = new(_context, new InProcessClient(pipeline));
         _uploads = new(_blobs, _replicator, _context.Time);
         Sync = new(_blobs, _replicator, _tags, _context.Store, logger);
-        Router = new(_context.Store, pipeline.Authorizer, _tags, new(_blobs, _replicator, _tags, Sync),
-            new(_blobs, _replicator, _tags, Sync, _context.Store), _uploads);
+        Router = new(_context.Store, pipeline.Authorizer, _tags, new ManifestEndpoint(_blobs, _replicator, _tags, Sync),
+            new BlobEndpoint(_blobs, _replicator, _tags, Sync, _context.Store), _uploads);
         Members = _context.Store is IMemberOperations inner ? new BlobGuardedMembers(inner, this, _context.Time) : null;
     }
 
@@ -55,7 +56,8 @@ public sealed class ImageRegistry
     /// <exception cref="InvalidDataException">The snapshot is invalid.</exception>
     public static string? IncompleteImagesOf(string snapshotPath, string directory)
     {
-        var (view, prefix) = (SnapshotFile.ViewOf(snapshotPath), ObjectKeys.Prefix(ImageTag.Resource, null));
+        var view = SnapshotFile.ViewOf(snapshotPath);
+        var prefix = ObjectKeys.Prefix(ImageTag.Resource, null);
         var images = RegistryImage.AllOf(view, view.Range(prefix, ObjectKeys.EndOf(prefix))
             .Select(record => StoredObjects.ToObject(ImageTag.Resource, record).As<ImageTag>()));
         var blobs = new BlobStore(new(directory), TimeProvider.System);
@@ -104,7 +106,8 @@ public sealed class ImageRegistry
     /// <summary>Starts to fetch missing blobs, verify the others and collect garbage.</summary>
     internal void Start(TaskSupervisor tasks)
     {
-        var (time, maintained) = (_context.Time, _context.Time.GetTimestamp());
+        var time = _context.Time;
+        var maintained = _context.Time.GetTimestamp();
         tasks.Every("registry-sync", PollInterval, async stopping =>
         {
             try

@@ -103,7 +103,8 @@ internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator r
     private async Task<Dictionary<BlobId, long>> ResolveChildrenAsync(
         ImageRepository repository, byte[] content, CancellationToken cancellationToken)
     {
-        var (sizes, parsed) = (new Dictionary<BlobId, long>(), new HashSet<BlobId>());
+        var sizes = new Dictionary<BlobId, long>();
+        var parsed = new HashSet<BlobId>();
         var referenceCount = 0;
         var pending = new Queue<ManifestOutline>([Parse(content)]);
         while (pending.TryDequeue(out var manifest))

@@ -39,7 +39,8 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
         http.Response.OnStarting(() =>
         {
             var headers = http.Response.Headers;
-            (headers["Docker-Distribution-API-Version"], headers.XContentTypeOptions) = ("registry/2.0", "nosniff");
+            headers["Docker-Distribution-API-Version"] = "registry/2.0";
+            headers.XContentTypeOptions = "nosniff";
             if (http.Response.StatusCode == 401) headers.WWWAuthenticate = "Basic realm=\"controlplane\"";
             return Task.CompletedTask;
         });
@@ -65,7 +66,8 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
 
     private async Task RouteAsync(HttpContext http)
     {
-        var (isRead, parts) = (http.Request.Method is "GET" or "HEAD", RegistryRoute.PartsOf(http.Request));
+        var isRead = http.Request.Method is "GET" or "HEAD";
+        var parts = RegistryRoute.PartsOf(http.Request);
         if (parts is ["_peer", .. var rest])
         {
             await blobs.ServePeerAsync(http, rest);
@@ -82,7 +84,8 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
             return;
         }
 
-        var (repository, reference) = (Open(http, view, route.Access, route.Path), route.Reference);
+        var repository = Open(http, view, route.Access, route.Path);
+        var reference = route.Reference;
         await (route.Action switch
         {
             RegistryAction.GetManifest => manifests.GetAsync(http, view, repository, reference),
@@ -122,7 +125,8 @@ internal sealed partial class RegistryRouter(IReplicatedStore store, IAuthorizer
     // Only the spec counts, because a node writes its pods' status and annotations.
     private static bool HasPodUsingRegistry(StoreView view, NodeScope node, string @namespace)
     {
-        var (images, prefix) = ($"{ImageTag.RegistryHost}/{@namespace}/", ObjectKeys.Prefix(Pod.Resource, @namespace));
+        var images = $"{ImageTag.RegistryHost}/{@namespace}/";
+        var prefix = ObjectKeys.Prefix(Pod.Resource, @namespace);
         return view.Range(prefix, ObjectKeys.EndOf(prefix))
             .Where(pod => node.Covers(StoredPods.NodeName(pod.Value.Span))).Select(StoredObjects.ToDocument)
             .SelectMany(pod => ContainerLists.SelectMany(list => pod.Items("spec", list)))

@@ -71,7 +71,8 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
 
     private async Task ServeAsync(HttpContext http, ImageRepository repository, string id, BlobWriter writer)
     {
-        var (request, response) = (http.Request, http.Response);
+        var request = http.Request;
+        var response = http.Response;
         var isOpen = false;
         try
         {

@@ -83,7 +83,8 @@ internal sealed class EventStreamEndpoint(LiveContext context)
     private async Task SendAsync(
         PipeWriter output, IAsyncEnumerable<LiveEvent> source, CancellationTokenSource ending)
     {
-        var (time, stopping) = (context.Pipeline.Context.Time, ending.Token);
+        var time = context.Pipeline.Context.Time;
+        var stopping = ending.Token;
         var events = source.GetAsyncEnumerator(stopping);
         var next = Task.FromResult(true);
         var keepAlive = Task.Delay(KeepAliveInterval, time, stopping);

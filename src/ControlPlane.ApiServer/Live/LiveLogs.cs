@@ -148,7 +148,8 @@ internal sealed class LiveLogs(LiveContext context, AccessGuard guard)
     {
         var view = context.Pipeline.Context.Store.Latest;
         var kinds = context.Pipeline.Context.Kinds.Latest;
-        var (pending, seen) = (new Queue<JsonObject>([pod]), new HashSet<string>());
+        var pending = new Queue<JsonObject>([pod]);
+        var seen = new HashSet<string>();
         while (pending.TryDequeue(out var one) && seen.Count < OwnersMax)
         {
             if (one.Text("metadata", "uid") == workload.Uid) return true;

@@ -58,7 +58,8 @@ internal sealed class LiveScheduling(LiveContext context, AccessGuard guard)
         var changes = new List<SelectedChange>();
         while (!cancellationToken.IsCancellationRequested)
         {
-            var (placed, waiting) = (new List<PlacedPod>(), new List<WaitingPod>());
+            var placed = new List<PlacedPod>();
+            var waiting = new List<WaitingPod>();
             do
             {
                 changes.Clear();

@@ -40,7 +40,8 @@ internal sealed class OidcDiscovery(string issuer, HttpClient http, TimeProvider
             if (_fetch is null
                 || (_fetch.IsCompleted && time.GetElapsedTime(_fetchedAt) >= (isKnown ? AgeMax : FetchIntervalMin)))
             {
-                (_fetch, _fetchedAt) = (Task.Run(FetchAsync), time.GetTimestamp());
+                _fetch = Task.Run(FetchAsync);
+                _fetchedAt = time.GetTimestamp();
             }
 
             fetch = _fetch;

@@ -32,17 +32,20 @@ public sealed class OidcProvider : ITokenAuthenticator, IDisposable
 
     public OidcProvider(OidcOptions options, TimeProvider time, ILogger logger)
     {
-        (_options, _time) = (options, time);
+        _options = options;
+        _time = time;
         var policy = options.Authorities.Count > 0 ? Trust.Only(options.Authorities) : Trust.SystemRoots();
         // The client secret follows no redirect. The documents and keys do, but never away from HTTPS.
-        (_http, _redirectable) = (NewClient(followsRedirects: false), NewClient(followsRedirects: true));
+        _http = NewClient(followsRedirects: false);
+        _redirectable = NewClient(followsRedirects: true);
         _discovery = new(options.Issuer, _redirectable, time, logger);
 
         HttpClient NewClient(bool followsRedirects)
         {
             var handler = HttpHandlers.Create(
                 new() { CertificateChainPolicy = policy }, HttpHandlers.ProxyFor(new Uri(options.Issuer)));
-            (handler.AllowAutoRedirect, handler.MaxAutomaticRedirections) = (followsRedirects, 10);
+            handler.AllowAutoRedirect = followsRedirects;
+            handler.MaxAutomaticRedirections = 10;
             return new(handler) { Timeout = TimeSpan.FromSeconds(10), MaxResponseContentBufferSize = ResponseBytesMax };
         }
     }

@@ -272,7 +272,8 @@ internal sealed class ApiPipeline : IAsyncDisposable
     public Task AdmitConnectAsync(
         ResourceKey key, string subresource, JsonObject options, Caller caller, CancellationToken cancellationToken) =>
         Admission.AdmitAsync(
-            new(new(key.Resource, subresource, AdmissionOperation.Connect), caller, Context.Store.Latest, [])
+            new(new AdmissionTarget(key.Resource, subresource, AdmissionOperation.Connect), caller,
+                Context.Store.Latest, [])
             {
                 Namespace = key.Namespace,
                 PathName = key.Name,

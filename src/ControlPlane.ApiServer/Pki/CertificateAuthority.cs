@@ -28,8 +28,11 @@ public sealed class CertificateAuthority
 
     private readonly X509Certificate2 _certificate;
 
-    private CertificateAuthority(X509Certificate2 certificate) =>
-        (_certificate, Certificate) = (certificate, X509CertificateLoader.LoadCertificate(certificate.RawData));
+    private CertificateAuthority(X509Certificate2 certificate)
+    {
+        _certificate = certificate;
+        Certificate = X509CertificateLoader.LoadCertificate(certificate.RawData);
+    }
 
     /// <summary>The CA certificate without its key. Shared, so do not dispose it.</summary>
     public X509Certificate2 Certificate { get; }

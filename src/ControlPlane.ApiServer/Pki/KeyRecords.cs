@@ -53,7 +53,8 @@ public sealed class KeyRecords(IReplicatedStore store, string table)
     /// <exception cref="StoreUnavailableException">The write failed, or its outcome is unknown.</exception>
     public async Task PutAsync(string name, JsonObject value, CancellationToken cancellationToken)
     {
-        var (key, bytes) = (KeyOf(name), Encoding.UTF8.GetBytes(value.ToJsonString()));
+        var key = KeyOf(name);
+        var bytes = Encoding.UTF8.GetBytes(value.ToJsonString());
         if (store.Latest.Get(key) is { } present && present.Value.Span.SequenceEqual(bytes)) return;
         var put = new Transaction([], [new Operation.Put(key, bytes, LeaseId.None)], []);
         var problem = await store.ProposeAsync(put, cancellationToken) switch

@@ -26,7 +26,8 @@ internal sealed class SigningRequestAdmission(IAuthorizer authorizer) : Admissio
     public override void Allocate(AdmissionRequest request)
     {
         if (!request.Target.CreatesObject) return;
-        var (spec, caller) = (request.Object!.ObjectOrNew("spec"), request.Caller);
+        var spec = request.Object!.ObjectOrNew("spec");
+        var caller = request.Caller;
         spec["username"] = caller.Name;
         spec.SetTexts("groups", caller.Groups);
         spec.Remove("uid");

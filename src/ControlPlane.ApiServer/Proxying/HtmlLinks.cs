@@ -23,7 +23,8 @@ internal sealed partial class HtmlLinks(Func<string, string> rewrite)
 
     public async Task CopyAsync(Stream source, Stream destination, CancellationToken cancellationToken)
     {
-        var (buffer, held) = (new byte[16 << 10], "");
+        var buffer = new byte[16 << 10];
+        var held = "";
         while (await source.ReadAsync(buffer, cancellationToken) is > 0 and var count)
         {
             // Latin-1 preserves the bytes of every encoding.

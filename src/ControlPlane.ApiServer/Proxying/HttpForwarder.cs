@@ -81,7 +81,12 @@ internal static class HttpForwarder
             links = null;
         }
 
-        if (links is not null) (http.Response.ContentLength, http.Response.Headers.ContentEncoding) = (null, default);
+        if (links is not null)
+        {
+            http.Response.ContentLength = null;
+            http.Response.Headers.ContentEncoding = default;
+        }
+
         await using var plain =
             links is not null && encoding == "gzip" ? new GZipStream(body, CompressionMode.Decompress) : body;
         try

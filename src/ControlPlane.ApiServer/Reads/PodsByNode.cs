@@ -41,7 +41,8 @@ internal sealed class PodsByNode(PipelineContext context) : ResourceIndex(Pod.Re
 
     protected override void Apply(ReadOnlySpan<byte> key, Record? record, long revision)
     {
-        var (name, node) = (Encoding.UTF8.GetString(key), record is null ? "" : StoredPods.NodeName(record.Value.Span));
+        var name = Encoding.UTF8.GetString(key);
+        var node = record is null ? "" : StoredPods.NodeName(record.Value.Span);
         if (node == _nodeByKey.GetValueOrDefault(name, "")) return;
         if (_nodeByKey.Remove(name, out var old) && _keysByNode[old].Remove(name) && _keysByNode[old].Count == 0)
         {

@@ -22,7 +22,8 @@ internal sealed class RelayEndpoint(
     public async Task ServeAsync(HttpContext http)
     {
         // A listed address can lead to another server than the one that published it.
-        var (request, self) = (http.Request, store.Leadership.Self.ToString());
+        var request = http.Request;
+        var self = store.Leadership.Self.ToString();
         if (!http.WebSockets.IsWebSocketRequest || request.Text("member") != self)
         {
             throw ApiErrors.BadRequest($"{ServerRoutes.AgentRelay} is a WebSocket that needs ?member={self} here");
@@ -68,7 +69,8 @@ internal sealed class RelayEndpoint(
     private static async Task ForwardAsync(HttpContext http, AgentConnection agent, CancellationTokenSource ending)
     {
         using var socket = await WebSocketBody.AcceptAsync(http, null);
-        var (peer, token) = (new MessageSocket(socket, BufferSizeBytes), ending.Token);
+        var peer = new MessageSocket(socket, BufferSizeBytes);
+        var token = ending.Token;
         if (await peer.ReceiveAsync(token) is not var (_, bytes)) return;
         await using var response = await agent.RequestAsync(
             JsonSerializer.Deserialize(bytes.Span, AgentStreamJson.Default.AgentStreamMessage)!, token);
@@ -86,7 +88,8 @@ internal sealed class RelayEndpoint(
             }
             catch (ApiException rejection)
             {
-                end = new(0, new(rejection.Status.Code, rejection.Status.Reason, rejection.Status.Message));
+                end = new(0,
+                    new AgentRefusal(rejection.Status.Code, rejection.Status.Reason, rejection.Status.Message));
             }
 
             await peer.SendAsync(JsonSerializer.SerializeToUtf8Bytes(end, AgentStreamJson.Default.StreamEnd),

@@ -35,7 +35,8 @@ public sealed partial class MetricsPage : IDisposable
                 new ConfigurationBuilder().Build()))
             .AddPrometheusExporter(options =>
             {
-                (options.ScopeInfoEnabled, options.TargetInfoEnabled) = (false, false);
+                options.ScopeInfoEnabled = false;
+                options.TargetInfoEnabled = false;
                 options.ScrapeResponseCacheDurationMilliseconds = 0;
             }).Build();
         _serve = new(() => new ApplicationBuilder(NoServices)
@@ -66,10 +67,12 @@ public sealed partial class MetricsPage : IDisposable
         // The exporter writes `name{} 1`. That is valid, but scripts expect the usual `name 1`.
         using var page = new MemoryStream();
         var inner = new DefaultHttpContext { RequestAborted = http.RequestAborted, Response = { Body = page } };
-        (inner.Request.Method, inner.Request.Headers.Accept) = (HttpMethods.Get, http.Request.Headers.Accept);
+        inner.Request.Method = HttpMethods.Get;
+        inner.Request.Headers.Accept = http.Request.Headers.Accept;
         await _serve.Value(inner);
         await inner.Response.CompleteAsync();
-        (http.Response.StatusCode, http.Response.ContentType) = (inner.Response.StatusCode, inner.Response.ContentType);
+        http.Response.StatusCode = inner.Response.StatusCode;
+        http.Response.ContentType = inner.Response.ContentType;
         await http.Response.WriteAsync(
             EmptyLabels().Replace(Encoding.UTF8.GetString(page.ToArray()), "$1"), http.RequestAborted);
     }

@@ -19,7 +19,7 @@ internal sealed class HandshakeQueue(int concurrency, TimeProvider time)
     private static readonly TimeSpan DeferralMax = TimeSpan.FromMilliseconds(100);
 
     // Newest first, because the oldest clients are about to time out. File descriptors bound the queue.
-    private readonly ConcurrencyLimiter _permits = new(new()
+    private readonly ConcurrencyLimiter _permits = new(new ConcurrencyLimiterOptions()
     {
         PermitLimit = concurrency,
         QueueLimit = int.MaxValue,

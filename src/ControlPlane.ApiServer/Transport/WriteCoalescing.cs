@@ -20,7 +20,8 @@ internal static class WriteCoalescing
         // The reader is queued behind the other streams that are ready to write.
         var pipe = new Pipe(new(pool, PipeScheduler.ThreadPool, PipeScheduler.ThreadPool, BufferedBytesMax,
             BufferedBytesMax / 2, useSynchronizationContext: false));
-        var (original, sending) = (connection.Transport, SendAsync(pipe.Reader, output, connection));
+        var original = connection.Transport;
+        var sending = SendAsync(pipe.Reader, output, connection);
         connection.Transport = new DuplexPipe(original.Input, pipe.Writer);
         try
         {

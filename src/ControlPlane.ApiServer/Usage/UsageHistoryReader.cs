@@ -30,7 +30,9 @@ internal sealed class UsageHistoryReader(ApiPipeline pipeline, AgentConnections 
         var createdAt = (await ListAsync(Namespace.Resource, cancellationToken)).Select(StoredObjects.ToDocument)
             .ToDictionary(one => one.Text("metadata", "name"), one => Timestamps.TryParse(
                 one.Text("metadata", "creationTimestamp"), out var time) ? time.ToUnixTimeSeconds() : 0);
-        var (all, missing, sampleCount) = (new List<UsageSeries>(), nodes.ToHashSet(), 0L);
+        var all = new List<UsageSeries>();
+        var missing = nodes.ToHashSet();
+        var sampleCount = 0L;
         var parallel = new ParallelOptions
         {
             MaxDegreeOfParallelism = AgentsAtOnce,

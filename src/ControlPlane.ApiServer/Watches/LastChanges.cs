@@ -40,7 +40,8 @@ internal sealed class LastChanges(IReplicatedStore store, StoredValueValidator v
 
             var latest = store.Latest.Revision.Value;
             if (!await ScanAsync(after, _after) || !await ScanAsync(_through, latest)) return after;
-            (_after, _through) = (Math.Min(after, _after), latest);
+            _after = Math.Min(after, _after);
+            _through = latest;
             var feed = ObjectKeys.FeedName(selection.Resource);
             var part = _named.Contains(feed) ? selection.ExactName : selection.ExactNode;
             return _last.GetValueOrDefault((feed, part)) > after ? after : _through;

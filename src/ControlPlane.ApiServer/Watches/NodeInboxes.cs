@@ -113,7 +113,9 @@ internal sealed class NodeInboxes(long revision)
         public List<ObjectChange> Drain(long floor)
         {
             var changes = Changes;
-            (Changes, SizeBytes, Floor) = ([], 0, floor);
+            Changes = [];
+            SizeBytes = 0;
+            Floor = floor;
             return changes;
         }
     }

@@ -95,7 +95,8 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
         Array.Clear(_ring);
         // Skip a whole ring's worth of sequences, so that no cursor's position looks valid.
         Volatile.Write(ref _next, _next + Capacity);
-        (_first, _sizeBytes) = (_next, 0);
+        _first = _next;
+        _sizeBytes = 0;
         Inboxes.Reset(revision);
         foreach (var cursor in _cursors) cursor.Wake();
     }

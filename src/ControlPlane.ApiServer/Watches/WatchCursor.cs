@@ -111,7 +111,8 @@ internal sealed class WatchCursor : IDisposable
             through = Math.Max(through, change.Revision);
         }
 
-        (_after, _position) = (through, null);
+        _after = through;
+        _position = null;
         return true;
     }
 

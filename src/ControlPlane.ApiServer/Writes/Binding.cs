@@ -147,7 +147,8 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
         var spec = JsonSearch.Find(pod, "spec"u8);
         var status = JsonSearch.FindBehind(pod, spec, "status"u8);
         if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;
-        var (inSpec, inStatus) = (JsonSearch.EndOf(pod, spec) - 1, JsonSearch.EndOf(pod, status) - 1);
+        var inSpec = JsonSearch.EndOf(pod, spec) - 1;
+        var inStatus = JsonSearch.EndOf(pod, status) - 1;
         if (inStatus < inSpec) return null;
         var node = $",\"nodeName\":\"{binding.NodeName}\"";
         var condition = ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""

@@ -35,8 +35,11 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
     // As in Kubernetes, admission sees the creation of an Eviction and not the deletion of the pod.
     protected internal override AdmissionRequest Build(StoreView view)
     {
-        (_budget, IsPostponed, _deletion) = (null, false, base.Build(view));
-        return new(new(Key.Resource, "eviction", AdmissionOperation.Create), Options.Caller, view, Warnings)
+        _budget = null;
+        IsPostponed = false;
+        _deletion = base.Build(view);
+        return new(new AdmissionTarget(Key.Resource, "eviction", AdmissionOperation.Create), Options.Caller, view,
+            Warnings)
         {
             Namespace = Key.Namespace,
             PathName = Key.Name,
@@ -131,7 +134,8 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
 
     private void Charge(Record record, PodDisruptionBudget budget, JsonObject pod)
     {
-        var (name, status) = (budget.Metadata.Name, budget.Status);
+        var name = budget.Metadata.Name;
+        var status = budget.Status;
         if (status.ObservedGeneration < budget.Metadata.Generation || status.DisruptedPods?.Count >= DisruptedPodsMax)
         {
             throw ApiErrors.DisruptionBudget($"The disruption budget {name} is still being processed by the server.");

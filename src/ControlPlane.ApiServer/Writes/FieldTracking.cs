@@ -71,7 +71,8 @@ internal static class FieldTracking
     // Most writes in a large cluster are of these sorts.
     private static bool IsUntracked(Draft draft)
     {
-        var (request, isNew) = (draft.Request, draft.OldObject is null);
+        var request = draft.Request;
+        var isNew = draft.OldObject is null;
         var isServer = ReferenceEquals(request.Caller, Caller.Server);
         if (isServer && isNew && request.FieldManager is null) return true;
         var isFrequent = draft.Resource is { Custom: null, Plural: "pods" or "leases" or "events" }

@@ -49,7 +49,8 @@ internal static class OfferCapacity
     /// <exception cref="ApiException">422 if they need anything that was not offered.</exception>
     public static void RequireFit(Offer offer, IReadOnlyList<Pod> pods)
     {
-        var (names, freePorts) = (new HashSet<string>(), PortsOf(offer).ToHashSet());
+        var names = new HashSet<string>();
+        var freePorts = PortsOf(offer).ToHashSet();
         foreach (var (index, pod) in pods.Index())
         {
             var problem = !names.Add(pod.Metadata.Name) ? $"another pod is also named \"{pod.Metadata.Name}\""

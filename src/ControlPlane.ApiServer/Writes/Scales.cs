@@ -19,7 +19,8 @@ internal static class Scales
 
     public static JsonObject Of(JsonObject document, ResourceDescriptor resource)
     {
-        var (paths, metadata) = (PathsOf(resource), new JsonObject());
+        var paths = PathsOf(resource);
+        var metadata = new JsonObject();
         foreach (var field in (ReadOnlySpan<string>)
             ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"])
         {
@@ -51,7 +52,8 @@ internal static class Scales
     /// <exception cref="ApiException">422 if the count is invalid.</exception>
     public static void SetReplicas(JsonObject document, JsonObject scale, ResourceDescriptor resource)
     {
-        var (path, parent) = (PathsOf(resource).SpecReplicas, document);
+        var path = PathsOf(resource).SpecReplicas;
+        var parent = document;
         foreach (var name in path[..^1]) parent = parent.ObjectOrNew(name);
         parent[path[^1]] = ReplicasOf(scale, document.Text("metadata", "name"));
     }

@@ -101,7 +101,9 @@ internal sealed class Update(
 
     protected internal override Transaction? Commit(AdmissionRequest request)
     {
-        var (record, document, existing) = (_record!, request.Object!, request.OldObject!);
+        var record = _record!;
+        var document = request.Object!;
+        var existing = request.OldObject!;
         request.IsRemoval = Deletion.IsGone(document, key.Resource);
         Admission.Commit(request);
         if (!options.DryRun) WriteTraces.Annotate(document, existing, Context.Time);

@@ -102,7 +102,8 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
             admission.Mutate(request);
             var start = warnings.Count;
             await admission.MutateAsync(request, cancellationToken);
-            var (mutated, added) = ((JsonObject?)request.Object?.DeepClone(), warnings[start..]);
+            var mutated = (JsonObject?)request.Object?.DeepClone();
+            var added = warnings[start..];
             RunValidation(request);
             start = warnings.Count;
             await admission.ValidateAsync(request, cancellationToken);
@@ -161,7 +162,9 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     private void Reset()
     {
         warnings.RemoveRange(_warningCount, warnings.Count - _warningCount);
-        (Rejection, LockKey, NeedsAsyncAdmission) = (null, null, false);
+        Rejection = null;
+        LockKey = null;
+        NeedsAsyncAdmission = false;
     }
 
     private void RunValidation(AdmissionRequest request)

@@ -101,7 +101,8 @@ internal static class WriteLoop
                 if (open.Count == 0) return deferred;
                 var newest = await context.Store.ReadAsync(cancellationToken);
                 if (open.Count == unconfirmedCount && ReferenceEquals(newest, view)) return deferred;
-                (view, writes) = (newest, open);
+                view = newest;
+                writes = open;
             }
         }
         finally

@@ -69,7 +69,8 @@ internal static class WriteSteps
     /// <summary>Checks an update's preconditions, restores the fields that it cannot change and validates it.</summary>
     public static void ValidateUpdate(PipelineContext context, Draft draft)
     {
-        var (metadata, existing) = (draft.Document.Metadata(), draft.OldObject!);
+        var metadata = draft.Document.Metadata();
+        var existing = draft.OldObject!;
         RequirePreconditions(metadata, existing.Metadata(), draft);
         CarryOverMetadata(metadata, existing.Metadata());
         var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Caller.Name);
@@ -196,7 +197,8 @@ internal static class WriteSteps
 
     private static void Validate(Draft draft)
     {
-        var (document, resource) = (draft.Document, draft.Resource);
+        var document = draft.Document;
+        var resource = draft.Resource;
         var errors = ObjectValidation.Validate(document, draft.OldObject, resource, draft.Subresource);
         if (errors.Any) throw ApiErrors.Invalid(resource.Kind, document.Metadata().Text("name"), errors);
     }
@@ -226,7 +228,8 @@ internal static class WriteSteps
     // Checks the resourceVersion and UID preconditions, and removes the resourceVersion from both documents.
     private static void RequirePreconditions(JsonObject metadata, JsonObject existing, Draft draft)
     {
-        var (expected, actual) = (metadata.Text("resourceVersion"), existing.Text("resourceVersion"));
+        var expected = metadata.Text("resourceVersion");
+        var actual = existing.Text("resourceVersion");
         metadata.Remove("resourceVersion");
         existing.Remove("resourceVersion");
         var name = existing.Text("name");
@@ -244,7 +247,8 @@ internal static class WriteSteps
             throw ApiErrors.StaleConflict(draft.Resource, name);
         }
 
-        var (uid, actualUid) = (metadata.Text("uid"), existing.Text("uid"));
+        var uid = metadata.Text("uid");
+        var actualUid = existing.Text("uid");
         // In a patch of the main resource, a different UID is an attempt to change it, which validation rejects.
         if (uid.Length == 0 || uid == actualUid || draft is { Patch: not null, Subresource: null }) return;
         throw ApiErrors.Conflict(

@@ -241,7 +241,8 @@ public sealed class KubeConfig
         if (certificate is null && key is null) return null;
         if (certificate is null || key is null)
         {
-            var (given, missing) = ("client-certificate", "client-key");
+            var given = "client-certificate";
+            var missing = "client-key";
             if (certificate is null) (given, missing) = (missing, given);
             throw new KubeConfigException($"{file}: user \"{name}\" has {given} but no {missing}; both are needed");
         }

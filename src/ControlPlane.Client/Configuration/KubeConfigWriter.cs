@@ -37,7 +37,8 @@ public static class KubeConfigWriter
         if (keyPem is not null) user["client-key-data"] = Base64(keyPem);
         if (token is not null) user["token"] = token;
         // kubectl supports one server per context, so create NAME, NAME-2, NAME-3 and so on.
-        var (clusters, contexts) = (new JsonArray(), new JsonArray());
+        var clusters = new JsonArray();
+        var contexts = new JsonArray();
         for (var i = 0; i < servers.Count; i++)
         {
             var one = i == 0 ? name : $"{name}-{i + 1}";

@@ -241,7 +241,8 @@ public sealed class ApiConnection : IDisposable
     /// <param name="isWanted">Asked after the check.</param>
     internal async Task<bool> TryMoveAsync(Uri server, Func<bool> isWanted, CancellationToken cancellationToken)
     {
-        var (from, isSlow) = (_current, Affinity is { ExpectsQueue: true });
+        var from = _current;
+        var isSlow = Affinity is { ExpectsQueue: true };
         using var request = NewRequest(HttpMethod.Get, server, "/readyz", null, "", "*/*");
         try
         {
@@ -275,7 +276,8 @@ public sealed class ApiConnection : IDisposable
     private async Task<(HttpResponseMessage Response, Uri Server, int Failures)> SendToAnyServerAsync(
         HttpMethod method, Func<Uri, HttpRequestMessage> newRequest, CancellationToken cancellationToken)
     {
-        var (isSearching, hasTimedOut) = (false, false);
+        var isSearching = false;
+        var hasTimedOut = false;
         HttpRequestException? outage = null;
         try
         {
@@ -289,7 +291,8 @@ public sealed class ApiConnection : IDisposable
 
                 var isTimingOut = _failover.IsTimingOut;
                 if (isTimingOut && !isSearching && !(isSearching = _failover.TryBegin())) continue;
-                var (server, servers) = (_current, _servers);
+                var server = _current;
+                var servers = _servers;
                 var isSlow = _usesSlowHttp || isTimingOut || failures >= servers.Length;
                 using var request = newRequest(server);
                 try
@@ -297,7 +300,8 @@ public sealed class ApiConnection : IDisposable
                     var sending = SendOnceAsync(isSlow ? _slowHttp : _http, request, cancellationToken);
                     if (isSearching && await OutlastsConnectingAsync(sending, isSlow))
                     {
-                        (isSearching, _usesSlowHttp) = (false, isSlow);
+                        isSearching = false;
+                        _usesSlowHttp = isSlow;
                         _failover.OnReached();
                         _failover.End(null);
                     }
@@ -367,7 +371,8 @@ public sealed class ApiConnection : IDisposable
         if (Affinity is not null) request.Headers.Host = HttpHandlers.ResumableHostOf(server);
         if (method == HttpMethod.Connect)
         {
-            (request.Headers.Protocol, request.VersionPolicy) = ("websocket", HttpVersionPolicy.RequestVersionExact);
+            request.Headers.Protocol = "websocket";
+            request.VersionPolicy = HttpVersionPolicy.RequestVersionExact;
             request.Headers.TryAddWithoutValidation("Sec-WebSocket-Version", "13");
         }
 

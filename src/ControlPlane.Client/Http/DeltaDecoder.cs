@@ -29,7 +29,8 @@ internal sealed class DeltaDecoder(IEnumerable<ResourceObject> known)
 
     private WatchEvent Expand(JsonObject delta)
     {
-        var (space, name) = (delta.TextOrNull("metadata", "namespace"), delta.Text("metadata", "name"));
+        var space = delta.TextOrNull("metadata", "namespace");
+        var name = delta.Text("metadata", "name");
         var old = _slices.GetValueOrDefault((space, name))?.ToDocument()["endpoints"] as JsonArray ?? [];
         var checksum = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(old.ToJsonString())), 0, 8);
         if (checksum != delta.Text("base"))

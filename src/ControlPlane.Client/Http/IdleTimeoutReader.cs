@@ -16,7 +16,8 @@ internal sealed class IdleTimeoutReader : IDisposable
 
     public IdleTimeoutReader(Stream body, TimeProvider time, CancellationToken cancellationToken)
     {
-        (_body, _cancellationToken) = (body, cancellationToken);
+        _body = body;
+        _cancellationToken = cancellationToken;
         _timeoutSource = new(Timeout.InfiniteTimeSpan, time);
         _registration = cancellationToken.UnsafeRegister(
             static state => ((CancellationTokenSource)state!).Cancel(), _timeoutSource);

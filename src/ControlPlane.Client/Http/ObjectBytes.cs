@@ -19,7 +19,8 @@ internal static class ObjectBytes
             throw new JsonException("an object was expected");
         }
 
-        var (hasVersion, hasKind) = (false, false);
+        var hasVersion = false;
+        var hasKind = false;
         while (!(isChecked && hasVersion && hasKind) && reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             hasVersion |= reader.ValueTextEquals("apiVersion"u8);

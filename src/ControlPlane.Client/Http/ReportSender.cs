@@ -62,7 +62,8 @@ internal sealed class ReportSender(ApiConnection connection)
     // An empty result tells the calling sender to exit. The last sender runs until the queue is empty.
     private List<Report> DequeueBatch()
     {
-        var (reports, sizeBytes) = (new List<Report>(), 0);
+        var reports = new List<Report>();
+        var sizeBytes = 0;
         lock (_waiting)
         {
             var countMax = _senderCount == 1 || _waiting.Count >= PodReports.CountMax ? PodReports.CountMax : 0;

@@ -88,7 +88,7 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
                             sub.Text("responseKind", "version"),
                             sub.Text("responseKind", "kind")), Strings(sub, "verbs")));
                     found.Add(new(
-                        new(groupName, version.Text("version"), kind.Text("kind")),
+                        new GroupVersionKind(groupName, version.Text("version"), kind.Text("kind")),
                         resource.Text("resource"),
                         resource.Text("singularResource"),
                         resource.Text("scope") == "Namespaced",

@@ -28,7 +28,9 @@ internal static class WatchReader
         var buffer = ArrayPool<byte>.Shared.Rent(BufferSizeBytes);
         try
         {
-            var (start, end, scanned) = (0, 0, 0);
+            var start = 0;
+            var end = 0;
+            var scanned = 0;
             while (true)
             {
                 var length = buffer.AsSpan(scanned, end - scanned).IndexOf((byte)'\n');

@@ -33,7 +33,11 @@ internal sealed class ListWatch(Backoff backoff, TimeProvider time, Random rando
             or ApiException { Status.Code: 410 or 429 or >= 500 };
 
     /// <summary>Records that the events up to a revision have been processed.</summary>
-    public void Advance(long revision) => (Revision, _hasProgressed) = (revision, true);
+    public void Advance(long revision)
+    {
+        Revision = revision;
+        _hasProgressed = true;
+    }
 
     /// <summary>Ends the run when the current callback returns.</summary>
     public void Stop() => _isStopped = true;

@@ -129,7 +129,8 @@ public sealed class ObjectCache
 
         public void Apply(CacheChange change)
         {
-            var (name, objects) = (change.Name, _namespaces[change.Latest.Namespace ?? ""]);
+            var name = change.Name;
+            var objects = _namespaces[change.Latest.Namespace ?? ""];
             if (change.New is null) objects.Remove(name.Name);
             else objects[name.Name] = change.New;
             _count += (change.IsAdded ? 1 : 0) - (change.IsDeleted ? 1 : 0);

@@ -57,12 +57,16 @@ internal sealed class Recommender(UsageHistoryReport report, IEnumerable<Resourc
     /// <param name="historyMin">The history that a suggestion needs, unless a Job is complete.</param>
     public Recommendation For(ResourceObject workload, TimeSpan historyMin)
     {
-        var (isJob, isCron) = (workload.Resource == Job.Resource, workload.Resource == CronJob.Resource);
+        var isJob = workload.Resource == Job.Resource;
+        var isCron = workload.Resource == CronJob.Resource;
         if (isJob && workload.As<Job>().IsComplete) historyMin = TimeSpan.Zero;
         string[] path = isCron ? ["spec", "jobTemplate", "spec", "template", "spec"] : ["spec", "template", "spec"];
         var document = workload.ToDocument();
-        var (spec, changes) = (document.Object(path), new JsonObject());
-        var (rows, notes, shortest) = (new List<RequestSizing>(), new List<string>(), TimeSpan.MaxValue);
+        var spec = document.Object(path);
+        var changes = new JsonObject();
+        var rows = new List<RequestSizing>();
+        var notes = new List<string>();
+        var shortest = TimeSpan.MaxValue;
         document.TryGetTime(out var created, "metadata", "creationTimestamp");
         var own = report.Series.Where(series => Belongs(series, workload.Key)).ToLookup(series => series.Container);
         foreach (var (list, container) in LongRunning(spec))
@@ -116,7 +120,8 @@ internal sealed class Recommender(UsageHistoryReport report, IEnumerable<Resourc
     // Replicas that run at the same time do not add up.
     private static TimeSpan LengthOf(List<UsageSample> samples, bool includesGaps)
     {
-        var (seconds, end) = (0L, (long?)null);
+        var seconds = 0L;
+        long? end = null;
         foreach (var sample in samples.OrderBy(one => one.Time))
         {
             var start = includesGaps ? end ?? sample.Time : Math.Max(end ?? 0, sample.Time);
@@ -141,7 +146,9 @@ internal sealed class Recommender(UsageHistoryReport report, IEnumerable<Resourc
     private RequestSizing Size(ResourceObject workload, JsonObject container, string resource,
         List<UsageSample> samples, bool isLongEnough, List<string> notes)
     {
-        var (name, isCpu, limit) = (container.Text("name"), resource == "cpu", AmountIn("limits"));
+        var name = container.Text("name");
+        var isCpu = resource == "cpu";
+        var limit = AmountIn("limits");
         // A pod's request defaults to its limit.
         var row = new RequestSizing(name, resource, AmountIn("requests") ?? limit, null, null);
         if (samples.Count == 0) return row;

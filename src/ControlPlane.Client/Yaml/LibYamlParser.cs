@@ -33,7 +33,8 @@ internal sealed class LibYamlParser(string text) : IParser
 
     private static ParsingEvent Convert(Sharp.ParsingEvent parsed)
     {
-        var (start, end) = (MarkOf(parsed.Start), MarkOf(parsed.End));
+        var start = MarkOf(parsed.Start);
+        var end = MarkOf(parsed.End);
         var node = parsed as Sharp.NodeEvent;
         var anchor = string.IsNullOrEmpty(node?.Anchor) ? AnchorName.Empty : new(node.Anchor);
         var tag = string.IsNullOrEmpty(node?.Tag) ? TagName.Empty : new(node.Tag);

@@ -65,7 +65,9 @@ internal sealed class YamlComposer
         {
             if (_parser.Current is not DocumentStart) continue;
             _anchors.Clear();
-            (_aliasedNodes, _aliasedLength, _valueCount) = (0, 0, 0);
+            _aliasedNodes = 0;
+            _aliasedLength = 0;
+            _valueCount = 0;
             var first = Next();
             var root = Node(first, 0, documents.Count == PositionsDocumentIndex ? "" : null);
             if (root is not null) documents.Add((root, first.Start.Line));

@@ -35,7 +35,7 @@ internal sealed class CallResults(string uid, ImmutableDictionary<string, CallRe
         var results = ImmutableDictionary.CreateBuilder<string, Result>();
         while (reader.BaseStream.Position < encoded.Length)
         {
-            results.Add(reader.ReadString(), new(new(reader.ReadBytes(16)), reader.ReadString()));
+            results.Add(reader.ReadString(), new(new Guid(reader.ReadBytes(16)), reader.ReadString()));
         }
 
         return new(uid, results.ToImmutable());

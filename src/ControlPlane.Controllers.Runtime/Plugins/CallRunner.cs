@@ -137,7 +137,8 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
     {
         using var limit = new CancellationTokenSource(CallTimeout, context.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
-        var (key, token) = (CallResults.IdempotencyKeyOf(item.Uid, call.Key, call.Input).ToString(), either.Token);
+        var key = CallResults.IdempotencyKeyOf(item.Uid, call.Key, call.Input).ToString();
+        var token = either.Token;
         try
         {
             // Abandon a call that blocks its thread or ignores its token after the same timeout.

@@ -30,7 +30,8 @@ internal sealed class CrashJournal : IDisposable
     /// <exception cref="IOException">The file cannot be written.</exception>
     public CrashJournal(string path, ILogger logger)
     {
-        (_path, _logger) = (path, logger);
+        _path = path;
+        _logger = logger;
         Interrupted = File.Exists(path)
             ? [.. File.ReadAllBytes(path).Chunk(SlotSizeBytes).Select(Parse).OfType<PluginWork>()]
             : [];

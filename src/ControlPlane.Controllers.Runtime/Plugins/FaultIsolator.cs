@@ -41,7 +41,9 @@ public sealed class FaultIsolator : IDisposable
     /// <param name="lastExit">How the previous process ended, or null if that is unknown.</param>
     public FaultIsolator(string? path, string codeVersion, string? lastExit, TimeProvider time, ILogger logger)
     {
-        (_codeVersion, _time, _logger) = (codeVersion, time, logger);
+        _codeVersion = codeVersion;
+        _time = time;
+        _logger = logger;
         if (path is null) return;
         try
         {
@@ -91,7 +93,8 @@ public sealed class FaultIsolator : IDisposable
     /// <param name="problem">Why the object is set aside, the first time that it is rejected. Otherwise null.</param>
     internal bool TryBegin(PluginWork work, out TimeSpan delay, out string? problem)
     {
-        (delay, problem) = (TimeSpan.Zero, null);
+        delay = TimeSpan.Zero;
+        problem = null;
         lock (_lock)
         {
             if (!_faults.TryGetValue(KeyOf(work), out var fault)) return true;

@@ -27,7 +27,8 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         ControllerContext context, PluginContext plugin, string name, TReconciler reconciler, int workers)
         : base(context, reconciler, workers)
     {
-        (_reconciler, _faults) = (reconciler, plugin.Faults);
+        _reconciler = reconciler;
+        _faults = plugin.Faults;
         _id = PluginContext.SlugOf($"{plugin.Name}.{name}");
         _calls = new(context, plugin.Name, Name, $"controlplane.dev/results.{_id}");
         Executor.InlineStatusKinds = plugin.InlineStatusKinds;
@@ -50,7 +51,8 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         if (AwaitsOwnWrites(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
 
         var world = await SnapshotAsync(key, cancellationToken);
-        var (resourceKey, subject) = (new ResourceKey(T.Resource, key.Namespace, key.Name), SubjectOf(key));
+        var resourceKey = new ResourceKey(T.Resource, key.Namespace, key.Name);
+        var subject = SubjectOf(key);
         if (world.Find(resourceKey) is not { } item)
         {
             Forget(key);

@@ -81,7 +81,8 @@ internal sealed class AcmeClient(HttpMessageHandler handler, ECDsa accountKey, T
     private JsonObject PublicKey()
     {
         var point = accountKey.ExportParameters(includePrivateParameters: false).Q;
-        var (x, y) = (Base64Url.EncodeToString(point.X), Base64Url.EncodeToString(point.Y));
+        var x = Base64Url.EncodeToString(point.X);
+        var y = Base64Url.EncodeToString(point.Y);
         return new() { ["crv"] = "P-256", ["kty"] = "EC", ["x"] = x, ["y"] = y };
     }
 

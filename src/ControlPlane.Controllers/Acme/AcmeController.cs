@@ -64,7 +64,8 @@ internal sealed class AcmeController : IController
 
     private static HttpMessageHandler Connect(AcmeSettings settings)
     {
-        var (url, authorities) = (new Uri(settings.Directory), AcmeSettings.ParseAuthorities(settings.Authorities));
+        var url = new Uri(settings.Directory);
+        var authorities = AcmeSettings.ParseAuthorities(settings.Authorities);
         var trust = ClientTls.Of(new() { Servers = [url], CertificateAuthorities = authorities });
         return HttpHandlers.Create(trust, HttpHandlers.ProxyFor(url));
     }

@@ -23,7 +23,8 @@ internal sealed class AcmeSweep
     /// <param name="ordering">The hosts with an attempt in progress, which may have used the last order.</param>
     public AcmeSweep(World world, IngressMemory memory, ICollection<string> ordering)
     {
-        (_world, _memory) = (world, memory);
+        _world = world;
+        _memory = memory;
         memory.StartSweep();
         Settings = AcmeSettings.Of(world.All<IngressClassView>());
         var hosts = Settings is null ? [] : AcmeHost.Select(ClaimsIn(world), world.All<Namespace>());
@@ -66,7 +67,8 @@ internal sealed class AcmeSweep
     private bool IsDue(
         AcmeHost host, HostState state, AcmeSettings settings, OrderBudget budget, List<string[]?> proxies)
     {
-        var (now, dueAt) = (_world.Now, state.DueAt(host, settings));
+        var now = _world.Now;
+        var dueAt = state.DueAt(host, settings);
         if (host.Problem is { } problem) Report("CertificateNotOrdered", problem);
         else if (dueAt > now)
         {

@@ -37,7 +37,8 @@ internal sealed class OrderAttempt(
         var orders = await StateSecret.ReadAsync(context.Client, OrderBudget.SecretPrefix + host.Owner, stop);
         var account = await StateSecret.ReadAsync(context.Client, AcmeAccount.SecretName, stop);
         var budget = new OrderBudget(orders.Value, Now);
-        var (isCharged, isRequested) = (_state.NeedsBudget(host, Now), _state.IsRequestedBy(host));
+        var isCharged = _state.NeedsBudget(host, Now);
+        var isRequested = _state.IsRequestedBy(host);
         if (_state.DueAt(host, settings) > Now || AcmeAccount.PausedUntil(account.Value, settings) > Now) return null;
         if (isCharged && budget.ExhaustedUntil(settings.OrdersPerDay) is not null) return null;
 

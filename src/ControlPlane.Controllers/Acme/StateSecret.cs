@@ -45,7 +45,8 @@ internal sealed class StateSecret(IResourceClient client, ResourceKey key, Resou
             else data[name] = JsonValue.Create(Convert.ToBase64String(Encoding.UTF8.GetBytes(value)));
         }
 
-        var (json, query) = (JsonBytes.Of(document), new WriteQuery(AcmeController.ControllerName));
+        var json = JsonBytes.Of(document);
+        var query = new WriteQuery(AcmeController.ControllerName);
         stored = await (stored is null ? client.CreateAsync(key.Resource, key.Namespace, json, query, cancellationToken)
             : client.UpdateAsync(key, null, json, query, cancellationToken));
     }

@@ -28,7 +28,8 @@ public static class PendingChanges
     /// <returns>The change to record.</returns>
     public static string MergeRules(JsonObject ingress, JsonObject wanted)
     {
-        var (old, all) = (ingress.Items("spec", "rules").ToList(), wanted.Items("spec", "rules").ToList());
+        var old = ingress.Items("spec", "rules").ToList();
+        var all = wanted.Items("spec", "rules").ToList();
         var committed = string.Join(' ', Enumerable.Range(0, all.Count));
         int IndexOf(JsonObject rule) => all.FindIndex(other => JsonNode.DeepEquals(rule, other));
         all.AddRange(old.FindAll(rule => IndexOf(rule) < 0));

@@ -32,7 +32,11 @@ internal sealed class DaemonSetSync
     /// <param name="pods">All pods of the set, including terminating ones.</param>
     public DaemonSetSync(Plan plan, DaemonSet set, World world, string hash, IReadOnlyList<Pod> pods)
     {
-        (_plan, _set, _world, _hash, _pods) = (plan, set, world, hash, pods);
+        _plan = plan;
+        _set = set;
+        _world = world;
+        _hash = hash;
+        _pods = pods;
         var spec = set.Spec.Template.Spec;
         var constraints = PodConstraints.Of(spec with { Tolerations = [.. DaemonPods.TolerationsOf(spec)] });
         var podsOfNode = pods.Where(pod => DaemonPods.NodeOf(pod) is not null).ToLookup(pod => DaemonPods.NodeOf(pod)!);

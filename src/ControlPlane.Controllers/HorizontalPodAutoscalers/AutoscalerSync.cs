@@ -19,7 +19,10 @@ internal sealed class AutoscalerSync
     public AutoscalerSync(HorizontalPodAutoscaler autoscaler, World world, ScaledObject? target, string problem,
         PodMetricsSnapshot metrics, ScaleHistory history)
     {
-        (_autoscaler, _world, _history, _status) = (autoscaler, world, history, autoscaler.Status);
+        _autoscaler = autoscaler;
+        _world = world;
+        _history = history;
+        _status = autoscaler.Status;
         if (target is null) ReportMissingTarget(problem);
         else Decide(target, metrics);
     }
@@ -53,7 +56,8 @@ internal sealed class AutoscalerSync
     {
         SetCondition("AbleToScale", true, "SucceededGetScale",
             "the HPA controller was able to get the target's current scale");
-        var (spec, current) = (_autoscaler.Spec, target.Replicas);
+        var spec = _autoscaler.Spec;
+        var current = target.Replicas;
         _status = _status with { CurrentReplicas = current, CurrentMetrics = null };
         var minReplicas = spec.MinReplicas ?? 1;
         if (current == 0)
@@ -104,7 +108,8 @@ internal sealed class AutoscalerSync
 
     private int Limit(int current, int proposed, int minReplicas)
     {
-        var (up, down) = (ScalingRules.UpOf(_autoscaler.Spec.Behavior), ScalingRules.DownOf(_autoscaler.Spec.Behavior));
+        var up = ScalingRules.UpOf(_autoscaler.Spec.Behavior);
+        var down = ScalingRules.DownOf(_autoscaler.Spec.Behavior);
         var stabilized = _history.Stabilize(_world.Now, current, proposed, up, down);
         if (stabilized == proposed)
         {
@@ -123,7 +128,8 @@ internal sealed class AutoscalerSync
 
         if (stabilized > current)
         {
-            var (most, bound) = (_autoscaler.Spec.MaxReplicas, _history.Bound(_world.Now, current, up, isUp: true));
+            var most = _autoscaler.Spec.MaxReplicas;
+            var bound = _history.Bound(_world.Now, current, up, isUp: true);
             if (stabilized > Math.Min(most, bound))
             {
                 return Limited(Math.Min(most, bound), most > bound ? "ScaleUpLimit" : "TooManyReplicas", most > bound

@@ -58,5 +58,5 @@ internal sealed record MetricResult(
     }
 
     private static MetricResult Failed(string reason, string message, string prefix) =>
-        new(null, "", new(), reason, message, prefix + message);
+        new(null, "", new MetricStatus(), reason, message, prefix + message);
 }

@@ -26,7 +26,8 @@ internal sealed record ScaledObject(int Replicas, LabelSelectorSpec Selector, Ac
     public static ScaledObject? Find(World world, HorizontalPodAutoscaler autoscaler, out string problem)
     {
         var target = autoscaler.Spec.ScaleTargetRef;
-        var (@namespace, name) = (autoscaler.Metadata.Namespace, target.Name);
+        var @namespace = autoscaler.Metadata.Namespace;
+        var name = target.Name;
         var kind = GroupVersionKind.From(target.ApiVersion ?? "", target.Kind);
         problem = "";
         switch (kind.Group, kind.Kind)

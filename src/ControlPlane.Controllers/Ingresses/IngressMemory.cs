@@ -12,7 +12,11 @@ internal sealed class IngressMemory
     public string? DeletedProxies { get; set; }
 
     /// <summary>Forgets the problems that the last sweep did not see.</summary>
-    public void StartSweep() => (_previous, _current) = (_current, []);
+    public void StartSweep()
+    {
+        _previous = _current;
+        _current = [];
+    }
 
     /// <summary>Returns whether an Ingress's problem needs an event, and if so assumes that it gets one.</summary>
     public bool ShouldReport(string uid, string message, DateTimeOffset now)

@@ -25,7 +25,9 @@ internal sealed class IngressStatuses
 
     public IngressStatuses(World world, List<IngressView> served, IngressClaims claims, IngressMemory memory)
     {
-        (_world, _claims, _memory) = (world, claims, memory);
+        _world = world;
+        _claims = claims;
+        _memory = memory;
         _served = [.. served.Select(ingress => (ingress.Metadata.Namespace, ingress.Metadata.Name))];
         foreach (var ingress in claims.Admitted)
         {

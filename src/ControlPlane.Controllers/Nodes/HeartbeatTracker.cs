@@ -28,7 +28,9 @@ internal sealed class HeartbeatTracker : IController
 
     public HeartbeatTracker(ControllerContext context, NodeOptions options)
     {
-        (_time, _options, _nodes) = (context.Time, options, context.Informers.For(Node.Resource));
+        _time = context.Time;
+        _options = options;
+        _nodes = context.Informers.For(Node.Resource);
         context.Informers.For(Lease.Resource).OnChange(OnLease);
         _nodes.OnChange(OnNode);
     }
@@ -62,7 +64,8 @@ internal sealed class HeartbeatTracker : IController
     {
         var leaseSeconds = _nodes.Cache.Count / _options.RenewalsPerSecondMax;
         if (Saturating.Seconds(leaseSeconds) <= _options.GracePeriod / 4) return null;
-        var (now, rejected) = (_time.GetUtcNow(), new List<int>());
+        var now = _time.GetUtcNow();
+        var rejected = new List<int>();
         for (var index = 0; index < heartbeat.Nodes.Count; index++)
         {
             if (_health.TryGetValue(heartbeat.Nodes[index], out var health)) Report(health, now);

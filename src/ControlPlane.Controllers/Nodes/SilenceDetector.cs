@@ -44,7 +44,9 @@ internal sealed class SilenceDetector
 
     public SilenceDetector(ControllerContext context, IAgentPings agents)
     {
-        (_agents, _nodes, _term) = (agents, context.Informers.For(Node.Resource), $"{context.Random.Next():x}-");
+        _agents = agents;
+        _nodes = context.Informers.For(Node.Resource);
+        _term = $"{context.Random.Next():x}-";
         context.Informers.For(Lease.Resource).OnChange(OnLease);
         _nodes.OnChange(change =>
         {
@@ -135,7 +137,8 @@ internal sealed class SilenceDetector
     // Once the cache shows a later write of this leader, it has also shown every refutation that preceded that write.
     private bool IsConfirmed(Node node, Lease? list)
     {
-        var (name, (stamp, listed)) = (node.Metadata.Name, SuspectList.Read(list, SuspectList.Suspects));
+        var name = node.Metadata.Name;
+        var (stamp, listed) = SuspectList.Read(list, SuspectList.Suspects);
         if (!listed.Contains(name) || !stamp.StartsWith(_term, StringComparison.Ordinal)) return false;
         var listedAt = _silences[name].ListedAt ??= _round;
         return long.Parse(stamp[_term.Length..], CultureInfo.InvariantCulture) >= listedAt + RefutationRounds - 1;

@@ -23,9 +23,12 @@ internal sealed class AttachController : KeyedController<string>
     public AttachController(ControllerContext context, int workers) : base(context, "attachdetach-controller", workers)
     {
         var informers = context.Informers;
-        var (pods, nodes) = (informers.For(Pod.Resource), informers.For(Node.Resource));
-        (_volumes, _claims) = (informers.For(PersistentVolume.Resource), informers.For(PersistentVolumeClaim.Resource));
-        (_attachments, _drivers) = (informers.For(CsiKinds.Attachments), informers.For(CsiKinds.Drivers));
+        var pods = informers.For(Pod.Resource);
+        var nodes = informers.For(Node.Resource);
+        _volumes = informers.For(PersistentVolume.Resource);
+        _claims = informers.For(PersistentVolumeClaim.Resource);
+        _attachments = informers.For(CsiKinds.Attachments);
+        _drivers = informers.For(CsiKinds.Drivers);
         _all = [_volumes, _claims, _attachments, _drivers, pods, nodes];
         _executor = new(context.Client, context.Events, Name);
         _volumes.OnChange(change => EnqueueVolume(change.Latest.Name));

@@ -25,7 +25,8 @@ internal static class AttachPlanner
     public static Plan PlanFor(
         List<PersistentVolume> volumes, IEnumerable<ResourceObject> attachments, bool isRequired, World world)
     {
-        var (plan, source) = (new Plan(), volumes[0].Spec.Csi!);
+        var plan = new Plan();
+        var source = volumes[0].Spec.Csi!;
         var isMultiNode = volumes.TrueForAll(volume => volume.IsMultiNode);
         var existing = attachments.Select(item => (Item: item, Node: item.ToDocument().Text("spec", "nodeName")))
             .Where(one => one.Item.Name == CsiKinds.AttachmentName(source, one.Node))

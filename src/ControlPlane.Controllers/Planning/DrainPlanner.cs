@@ -22,7 +22,8 @@ public static class DrainPlanner
     public static async Task<IReadOnlyList<PlannedPod>> PlanAsync(
         IResourceClient client, string node, CancellationToken cancellationToken)
     {
-        var (staying, moved) = (new List<ResourceObject>(), new List<ResourceObject>());
+        var staying = new List<ResourceObject>();
+        var moved = new List<ResourceObject>();
         foreach (var item in await PlacementPlanner.ReadAsync(client, cancellationToken))
         {
             if (item.Resource.Kind == Node.Resource.Kind && item.Name == node) staying.Add(Cordoned(item));

@@ -22,7 +22,8 @@ internal sealed class PodRank : IComparer<Pod>
     /// <param name="pods">All active pods of the set.</param>
     public PodRank(IEnumerable<Pod> pods, World world)
     {
-        (_now, _world) = (world.Now, world);
+        _now = world.Now;
+        _world = world;
         _podsOfNode = pods.Where(pod => pod.IsBound).CountBy(pod => pod.Spec.NodeName!).ToDictionary();
     }
 

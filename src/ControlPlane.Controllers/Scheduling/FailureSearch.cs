@@ -24,7 +24,8 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
     public List<ResourceObject> FindCulprits(IReadOnlyList<ResourceObject> objects, CancellationToken cancellationToken)
     {
         if (objects.Count == 0 || !Fails(objects)) return [];
-        var (working, failing) = (0, objects.Count);
+        var working = 0;
+        var failing = objects.Count;
         while (failing - working > 1)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -54,7 +55,8 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
             new GangReservation(time).Update(state, gang => chooser.TryPreemptFor(state, gang, evictions));
             chooser.ChooseForFrameworks(state);
             chooser.ChooseRevocable(state);
-            var (explanations, shares) = (new Dictionary<PodClass, FitDiagnosis>(), new QueueShares(state));
+            var explanations = new Dictionary<PodClass, FitDiagnosis>();
+            var shares = new QueueShares(state);
             foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, shares);
             QueueStatuses.Of(state);
             FrameworkStatuses.Of(state);

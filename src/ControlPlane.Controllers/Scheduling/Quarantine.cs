@@ -31,7 +31,8 @@ internal sealed class Quarantine(ControllerContext context)
     public List<CacheChange> ReleaseDue()
     {
         if (_byUid.Count == 0) return [];
-        var (now, due) = (context.Time.GetUtcNow(), new List<CacheChange>());
+        var now = context.Time.GetUtcNow();
+        var due = new List<CacheChange>();
         foreach (var (uid, entry) in _byUid)
         {
             if (entry.RetryAt > now) continue;

@@ -77,7 +77,8 @@ internal sealed class VolumeReserver(ControllerContext context, ClusterState sta
 
     private async Task<bool> ReserveAsync(ScheduledPod pod, CancellationToken cancellationToken)
     {
-        var (view, row) = (pod.Pod.As<Pod>(), state.Nodes.RowOf(pod.NodeName!));
+        var view = pod.Pod.As<Pod>();
+        var row = state.Nodes.RowOf(pod.NodeName!);
         var node = row == BestFit.None ? null : state.Nodes.AttributesOf(row);
         if (node is null || volumes.AddTo(PodConstraints.Of(view.Spec), view).RejectionReason(node) is not null
             || volumes.FilterFor(view).Choose(node) is not { } chosen)

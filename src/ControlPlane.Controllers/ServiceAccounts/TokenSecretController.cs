@@ -32,7 +32,8 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
     public TokenSecretController(ControllerContext context, SecretTokenIssuer issue, Func<string>? caCertificate)
         : base(context, "serviceaccount-token-controller", workers: 1)
     {
-        (_issue, _caCertificate) = (issue, caCertificate);
+        _issue = issue;
+        _caCertificate = caCertificate;
         _secrets = context.Informers.For(Secret.Resource);
         _accounts = context.Informers.For(ServiceAccount.Resource);
         _secrets.OnChange(change => Enqueue(change.Latest));

@@ -89,7 +89,8 @@ internal static class SlicePacking
     // All endpoints have the same ports. Fill partly used slices first, then emptied ones, then new ones.
     private static void Place(List<Draft> drafts, Queue<PackedEndpoint> unassigned)
     {
-        var (ports, key) = (unassigned.Peek().Ports, unassigned.Peek().PortsKey);
+        var ports = unassigned.Peek().Ports;
+        var key = unassigned.Peek().PortsKey;
         foreach (var draft in drafts.Where(
             draft => draft.Endpoints.Count > 0 && PackedEndpoint.KeyOf(draft.Ports) == key))
         {
@@ -122,7 +123,8 @@ internal static class SlicePacking
             ["metadata"] = ServiceMetadata.For(service, name, LabelsOf(service)),
             ["addressType"] = service.Spec.IpFamilies is ["IPv6", ..] ? "IPv6" : "IPv4",
         };
-        (document["endpoints"], document["ports"]) = (ToJson([.. draft.Endpoints]), ToJson(draft.Ports));
+        document["endpoints"] = ToJson([.. draft.Endpoints]);
+        document["ports"] = ToJson(draft.Ports);
         return document;
     }
 

@@ -38,7 +38,8 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
     {
         var plan = new Plan();
         if (!resource.IsAlive || !IsGated(resource)) return plan;
-        var (place, owner) = (resource.Metadata.Namespace, resource.Metadata.ControllerRef);
+        var place = resource.Metadata.Namespace;
+        var owner = resource.Metadata.ControllerRef;
         var wanted = resource.Metadata.Annotations?.GetValueOrDefault(StartOrder.DependsOn) ?? "";
         var set = owner?.Kind == "ReplicaSet" ? world.Get<ReplicaSet>(place, owner.Name) : null;
         var daemons = owner?.Kind == "DaemonSet" ? world.Get<DaemonSet>(place, owner.Name) : null;

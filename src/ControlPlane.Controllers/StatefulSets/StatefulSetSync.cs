@@ -24,7 +24,11 @@ internal sealed class StatefulSetSync
     public StatefulSetSync(
         Plan plan, StatefulSet set, World world, IReadOnlyList<Pod> pods, RevisionHistory history)
     {
-        (_plan, _set, _world, _history, _identity) = (plan, set, world, history, new PodIdentity(set));
+        _plan = plan;
+        _set = set;
+        _world = world;
+        _history = history;
+        _identity = new PodIdentity(set);
         _claims = new(plan, set, world);
         foreach (var pod in pods)
         {
@@ -171,7 +175,8 @@ internal sealed class StatefulSetSync
         var replicas = (int)(_identity.End - _identity.First);
         var missingMax = _set.Spec.UpdateStrategy.RollingUpdate?.MaxUnavailable?.CountOf(replicas, roundsUp: true);
         var missing = replicas - Desired().Count(pair => _available.Contains(pair.Key));
-        var (isBlocked, expected) = (false, _identity.End - 1);
+        var isBlocked = false;
+        var expected = _identity.End - 1;
         foreach (var (ordinal, pod) in Desired().Reverse().TakeWhile(pair => pair.Key >= UpdateStart))
         {
             var isAvailable = _available.Contains(ordinal);

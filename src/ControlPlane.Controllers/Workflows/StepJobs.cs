@@ -35,7 +35,8 @@ internal static class StepJobs
         job["spec"] = step.Job is JsonElement spec ? JsonObject.Create(spec) : null;
         var pod = job.ObjectOrNew("spec").ObjectOrNew("template");
         var labels = pod.Metadata().ObjectOrNew("labels");
-        (labels[WorkflowRun.Label], labels[WorkflowRun.StepLabel]) = (run.Metadata.Name, step.Name);
+        labels[WorkflowRun.Label] = run.Metadata.Name;
+        labels[WorkflowRun.StepLabel] = step.Name;
         (string Name, string Value)[] variables =
         [
             ("WORKFLOW_SCHEDULED_TIME", Timestamps.Format(run.Spec.ScheduledTime ?? run.Metadata.CreationTimestamp)),

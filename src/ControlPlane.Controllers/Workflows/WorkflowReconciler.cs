@@ -55,7 +55,8 @@ public sealed class WorkflowReconciler : IReconciler<Workflow>
         Plan plan, Workflow workflow, CronClock clock, List<WorkflowRun> active, World world)
     {
         if (clock.Next(world.Now) is { } next) plan.RequeueAfter(next - world.Now);
-        var (policy, last) = (workflow.Spec.ConcurrencyPolicy, workflow.Status.LastScheduleTime);
+        var policy = workflow.Spec.ConcurrencyPolicy;
+        var last = workflow.Status.LastScheduleTime;
         var missed = DueSlots.PolicyOf(workflow.Metadata, policy);
         if (ClockCorrection.For(plan, workflow, last, missed, world) is { } corrected) return corrected;
 

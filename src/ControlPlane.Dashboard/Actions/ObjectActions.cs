@@ -156,7 +156,8 @@ internal static class ObjectActions
     // Runs a copy, so that the finished Job keeps its pods and logs.
     private static ObjectAction RunAgain(Target target)
     {
-        var (labels, spec) = (target.Document.Object("metadata", "labels"), target.Document.ObjectOrNew("spec"));
+        var labels = target.Document.Object("metadata", "labels");
+        var spec = target.Document.ObjectOrNew("spec");
         foreach (var label in LabelsOfOneJob)
         {
             labels?.Remove(label);

@@ -36,8 +36,12 @@ public sealed class ClusterSnapshot
         IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks = null,
         Func<DashboardPermission, bool>? may = null)
     {
-        (Now, FailingWebhooks, May) = (now, webhooks ?? [], may ?? (_ => true));
-        var (nodes, parts, all) = (new List<Node>(), new List<ClusterItem>(), new List<ClusterItem>());
+        Now = now;
+        FailingWebhooks = webhooks ?? [];
+        May = may ?? (_ => true);
+        var nodes = new List<Node>();
+        var parts = new List<ClusterItem>();
+        var all = new List<ClusterItem>();
         foreach (var item in items)
         {
             if (item.Pod is null && item.View is Event)

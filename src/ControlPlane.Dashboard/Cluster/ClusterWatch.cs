@@ -49,7 +49,11 @@ internal sealed class ClusterWatch
         IResourceClient client, Func<ResourceRegistry> kinds, IServerAccess server, TimeProvider time,
         TaskSupervisor tasks)
     {
-        (_client, _kinds, _server, _time, _tasks) = (client, kinds, server, time, tasks);
+        _client = client;
+        _kinds = kinds;
+        _server = server;
+        _time = time;
+        _tasks = tasks;
         tasks.Run("dashboard-kinds", stopping => Task.Run(() => WatchKindsAsync(stopping)));
     }
 

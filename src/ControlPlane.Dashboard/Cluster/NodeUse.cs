@@ -22,7 +22,9 @@ internal sealed record NodeUse(
 
     public static NodeUse Of(Node node, IEnumerable<ClusterItem> pods)
     {
-        var (requested, reclaimed, count) = (default(ComputeAmounts), default(ComputeAmounts), 0);
+        ComputeAmounts requested = default;
+        ComputeAmounts reclaimed = default;
+        var count = 0;
         foreach (var pod in pods)
         {
             count++;

@@ -39,7 +39,8 @@ internal static class PluginProblems
     {
         var isFailing = Timestamps.TryParse(state.Text("failingSince"), out var since);
         if (!isFailing) _ = Timestamps.TryParse(state.Text("since"), out since);
-        var (error, setAside) = (state.Text("lastError"), state.Texts("setAside"));
+        var error = state.Text("lastError");
+        var setAside = state.Texts("setAside");
         return state.Text("state") switch
         {
             "Failed" => New(ProblemRank.ServiceDown, "cannot start", "Its objects are not reconciled.", error),

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Dashboard.Cluster;
@@ -67,14 +68,15 @@ internal static class ProblemDetector
             1 => "One pod is assigned to it.",
             _ => $"{podCount} pods are assigned to it.",
         };
-        return new(new(Node.Resource, null, name), ProblemRank.NodeLost,
+        return new(new ResourceKey(Node.Resource, null, name), ProblemRank.NodeLost,
             ready?.Status == "Unknown" ? "is unreachable" : "is not ready", $"{ready?.Message} {pods}".TrimStart(),
             null, $"kubectl describe node {name}", ready?.LastTransitionTime ?? node.Metadata.CreationTimestamp);
     }
 
     private static ClusterProblem? OfWorkload(ClusterSnapshot cluster, WorkItem workload)
     {
-        var (view, pods) = (workload.Item.View, ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready)));
+        var view = workload.Item.View;
+        var pods = ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready));
         if (view is CustomView custom)
         {
             // Its children get their own cards.
@@ -100,7 +102,12 @@ internal static class ProblemDetector
             var steps = run.Status.Steps.Where(step => step.Phase is "Running" or "Failed").Select(step => step.Job);
             var jobs = workload.Parts.Select(part => part.View).OfType<Job>()
                 .IntersectBy(steps, job => job.Metadata.Name).OrderBy(job => job.Metadata.Name).ToList();
-            if (jobs.Find(job => job.IsFailed) is { } failed) (view, jobs) = (failed, [failed]);
+            if (jobs.Find(job => job.IsFailed) is { } failed)
+            {
+                view = failed;
+                jobs = [failed];
+            }
+
             pods = pods.Where(pod => jobs.Exists(job => job.Metadata.Uid == pod.Metadata.ControllerRef?.Uid));
         }
 

@@ -24,7 +24,8 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
     /// <returns>Null if it has some, does not select pods, or the viewer may not list its EndpointSlices.</returns>
     public DateTimeOffset? EmptySince(Service service)
     {
-        var (@namespace, name) = (service.Metadata.Namespace, service.Metadata.Name);
+        var @namespace = service.Metadata.Namespace;
+        var name = service.Metadata.Name;
         var slices = _slices[(@namespace, name)];
         if (!service.FollowsPods || slices.Any(slice => IsServing(service, (EndpointSlice)slice.View))
             || !cluster.May(new("list", EndpointSlice.Resource, @namespace)))

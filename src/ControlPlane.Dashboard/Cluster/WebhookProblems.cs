@@ -82,7 +82,8 @@ internal static class WebhookProblems
         ClusterSnapshot cluster, ServiceProblems services, ResourceKey key, WebhookView view)
     {
         if (!cluster.May(new("list", Service.Resource, key.Namespace))) return null;
-        var (subject, created) = ($"calls the Service {key.Namespace}/{key.Name}", view.Metadata.CreationTimestamp);
+        var subject = $"calls the Service {key.Namespace}/{key.Name}";
+        var created = view.Metadata.CreationTimestamp;
         if (cluster.Supporting.FirstOrDefault(item => item.View is Service && item.Key == key) is not { } service)
         {
             return ($"{subject}, which does not exist", created);

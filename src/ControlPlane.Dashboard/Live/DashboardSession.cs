@@ -15,7 +15,9 @@ internal sealed class DashboardSession : IDisposable
 
     private DashboardSession(IDashboardLogin login, string token, string identity, IDashboardUser user)
     {
-        (_login, _token, User) = (login, token, user);
+        _login = login;
+        _token = token;
+        User = user;
         Audience = user.IsAdministrator ? "" : identity;
         _revocation = user.WatchRevocation(() => _isRevoked = true);
     }

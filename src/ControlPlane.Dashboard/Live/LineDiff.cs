@@ -17,9 +17,11 @@ internal static class LineDiff
     /// </returns>
     public static string Between(string before, string after)
     {
-        var (old, now) = (before.Split('\n'), after.Split('\n'));
+        var old = before.Split('\n');
+        var now = after.Split('\n');
         var start = old.AsSpan().CommonPrefixLength(now);
-        var (end, endMax) = (0, Math.Min(old.Length, now.Length) - start);
+        var end = 0;
+        var endMax = Math.Min(old.Length, now.Length) - start;
         while (end < endMax && old[^(end + 1)] == now[^(end + 1)]) end++;
         var steps = Steps(old[start..^end], now[start..^end]);
         if (steps.Count == 0) return "";
@@ -46,7 +48,8 @@ internal static class LineDiff
         }
 
         var steps = new List<(char, string)>();
-        var (at, to) = (0, 0);
+        var at = 0;
+        var to = 0;
         while (at < old.Length || to < now.Length)
         {
             if (at < old.Length && to < now.Length && old[at] == now[to])
@@ -74,7 +77,8 @@ internal static class LineDiff
         var isLeftOut = false;
         for (var i = 0; i < steps.Count; i++)
         {
-            var (first, last) = (Math.Max(0, i - ContextLines), Math.Min(steps.Count - 1, i + ContextLines));
+            var first = Math.Max(0, i - ContextLines);
+            var last = Math.Min(steps.Count - 1, i + ContextLines);
             if (steps[first..(last + 1)].TrueForAll(step => step.Mark == ' '))
             {
                 if (!isLeftOut) text.Append("  …\n");

@@ -46,7 +46,9 @@ internal sealed class OpenPage(
             if (ReferenceEquals(snapshot, _shown) && ReferenceEquals(view, _view)) return _lines;
             var lines = new List<string[]>();
             foreach (var part in Sections) lines.Add((await renderer.RenderAsync(part, snapshot, view)).Split('\n'));
-            (_shown, _view, _renderedAt) = (snapshot, view, time.GetTimestamp());
+            _shown = snapshot;
+            _view = view;
+            _renderedAt = time.GetTimestamp();
             return _lines = lines;
         }
         finally

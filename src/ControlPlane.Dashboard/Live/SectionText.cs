@@ -9,8 +9,8 @@ namespace ControlPlane.Dashboard.Live;
 internal sealed class SectionText(string id)
 {
     // The output is read only by JSON.parse. Escaping every < and " as six characters would double its size.
-    private static readonly LiveJson Json =
-        new(new(LiveJson.Default.Options) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+    private static readonly LiveJson Json = new(
+        new JsonSerializerOptions(LiveJson.Default.Options) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
 
     private string[] _lines = [];
 
@@ -33,10 +33,13 @@ internal sealed class SectionText(string id)
         }
 
         var steps = new StringBuilder();
-        for (var (from, to) = (0, 0); ;)
+        var from = 0;
+        var to = 0;
+        while (true)
         {
             var sameCount = old.AsSpan(from).CommonPrefixLength(lines.AsSpan(to));
-            (from, to) = (from + sameCount, to + sameCount);
+            from += sameCount;
+            to += sameCount;
             if (from == old.Length && to == lines.Length) return steps.ToString();
             var start = to;
             while (to < lines.Length && places.GetValueOrDefault(lines[to], -1) < from) to++;

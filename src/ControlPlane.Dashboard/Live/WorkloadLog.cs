@@ -44,7 +44,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         // One reader for each run of a container.
         var readers = new Dictionary<(string Container, int Run), Task>();
         var isDownload = context.Request.Query["download"] == "true";
-        var (poll, isListed) = (Task.CompletedTask, false);
+        var poll = Task.CompletedTask;
+        var isListed = false;
         var more = lines.Reader.WaitToReadAsync(linked.Token).AsTask();
         try
         {
@@ -53,7 +54,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
                 if (poll.IsCompleted)
                 {
                     if (!isDownload || !isListed) ReadNewPods();
-                    (poll, isListed) = (Task.Delay(PollInterval, time, linked.Token), true);
+                    poll = Task.Delay(PollInterval, time, linked.Token);
+                    isListed = true;
                 }
 
                 await Task.WhenAny(more, poll);
@@ -119,7 +121,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
     {
         var name = pod.Spec.Containers.Length + pod.Spec.InitContainers.Length > 1
             ? $"{pod.Metadata.Name}/{query.Container}" : pod.Metadata.Name;
-        var (latest, previousEnd) = (pod.Metadata.CreationTimestamp.ToUnixTimeMilliseconds(), long.MinValue);
+        var latest = pod.Metadata.CreationTimestamp.ToUnixTimeMilliseconds();
+        var previousEnd = long.MinValue;
         try
         {
             if (withPrevious)
@@ -150,7 +153,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
                 if (line.IndexOf(' ', StringComparison.Ordinal) is > 0 and var space
                     && Timestamps.TryParse(line[..space], out var written))
                 {
-                    (latest, text) = (written.ToUnixTimeMilliseconds(), line[(space + 1)..]);
+                    latest = written.ToUnixTimeMilliseconds();
+                    text = line[(space + 1)..];
                 }
 
                 // While a container is in back-off, its current log is also its previous one.

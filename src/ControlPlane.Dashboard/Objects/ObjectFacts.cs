@@ -190,7 +190,8 @@ internal static class ObjectFacts
         "Endpoints", ["Address", "Ports", "State", "Pod", "Node"],
         slices.SelectMany(slice => slice.Items("endpoints").Select(endpoint =>
         {
-            var (target, node) = (endpoint.Object("targetRef"), endpoint.Text("nodeName"));
+            var target = endpoint.Object("targetRef");
+            var node = endpoint.Text("nodeName");
             return new DetailCell[]
             {
                 Show(endpoint["addresses"]), string.Join(", ", slice.Items("ports").Select(port => port["port"])),

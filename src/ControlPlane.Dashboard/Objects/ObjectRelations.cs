@@ -65,7 +65,7 @@ internal static class ObjectRelations
         if (item.Resource != Queue.Resource) yield break;
         foreach (var name in cluster.Namespaces.Where(name => cluster.QueueOf(name) == item.Name))
         {
-            yield return new("Namespaces", new(Namespace.Resource, null, name));
+            yield return new("Namespaces", new ResourceKey(Namespace.Resource, null, name));
         }
     }
 

@@ -33,7 +33,8 @@ internal sealed class RecordedUsage(IResourceClient client, IUsageHistory histor
     public async Task<ImmutableArray<UsagePoint>> PointsAsync(
         ResourceObject item, ClusterSnapshot cluster, DateTimeOffset now)
     {
-        var (isNode, namespaces) = (item.Resource == Node.Resource, UsageScope.NamespacesOf(item.Key, cluster));
+        var isNode = item.Resource == Node.Resource;
+        var namespaces = UsageScope.NamespacesOf(item.Key, cluster);
         var pods = cluster.PodItemsOf(item.Key).Select(pod => pod.Object.Uid).ToHashSet();
         var query = new UsageHistoryQuery
         {
@@ -77,7 +78,8 @@ internal sealed class RecordedUsage(IResourceClient client, IUsageHistory histor
     public static ImmutableArray<UsagePoint> Sum(IEnumerable<UsageSeries> all, DateTimeOffset now)
     {
         // The current step is left out, because only some agents have sampled it.
-        var (first, last) = (StepOf(now - UsageHistory.Retention) + 1, StepOf(now) - 1);
+        var first = StepOf(now - UsageHistory.Retention) + 1;
+        var last = StepOf(now) - 1;
         var sums = new SortedDictionary<long, ComputeAmounts>();
         foreach (var series in all)
         {

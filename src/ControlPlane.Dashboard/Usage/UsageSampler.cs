@@ -99,7 +99,8 @@ internal sealed class UsageSampler(
         var cooldown = Math.Min(
             CooldownFactor * (now - start).TotalSeconds, (double)cluster.Items.Count / ObjectsPerCooldownSecond);
         var interval = Saturating.Seconds(Math.Max(IntervalMin.TotalSeconds, cooldown));
-        var (gapMin, sizing) = (4 * interval > GapMin ? 4 * interval : GapMin, history.Sizing);
+        var gapMin = 4 * interval > GapMin ? 4 * interval : GapMin;
+        var sizing = history.Sizing;
         var hasGap = now - history.SampledAt > gapMin;
         if (item is not null && hasGap && await _recorded.PointsAsync(item, cluster, now) is [_, ..] points)
         {

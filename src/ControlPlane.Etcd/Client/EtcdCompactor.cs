@@ -19,7 +19,8 @@ internal sealed class EtcdCompactor(
     public async Task RunAsync(TimeSpan history, CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(history / 2, options.TimeProvider);
-        var (oneTickAgo, twoTicksAgo) = (Revision.Zero, Revision.Zero);
+        var oneTickAgo = Revision.Zero;
+        var twoTicksAgo = Revision.Zero;
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken))
@@ -30,7 +31,8 @@ internal sealed class EtcdCompactor(
                     await CompactAsync(twoTicksAgo);
                 }
 
-                (twoTicksAgo, oneTickAgo) = (oneTickAgo, now);
+                twoTicksAgo = oneTickAgo;
+                oneTickAgo = now;
             }
         }
         catch (OperationCanceledException)

@@ -29,7 +29,10 @@ internal sealed class LeaderElector
 
     public LeaderElector(EtcdEndpoints endpoints, KeyLayout layout, Mirror mirror, EtcdStoreOptions options)
     {
-        (_endpoints, _layout, _mirror, _options) = (endpoints, layout, mirror, options);
+        _endpoints = endpoints;
+        _layout = layout;
+        _mirror = mirror;
+        _options = options;
         _self = options.Name is { } name ? IdOf(name) : default;
         _leadership = new Published<Leadership>(new Leadership(_self, null, Term: 0, IsReady: false));
     }
@@ -89,7 +92,8 @@ internal sealed class LeaderElector
                 error = failed.Status.Detail;
             }
 
-            (_lost, _session) = (_session ?? _lost, null);
+            _lost = _session ?? _lost;
+            _session = null;
             Publish();
             await Task.Delay(RetryDelay, _options.TimeProvider, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -50,7 +50,8 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
                     return;
                 }
 
-                (batch, _waiting) = (_waiting, null);
+                batch = _waiting;
+                _waiting = null;
             }
 
             var connection = endpoints.Current;

@@ -21,8 +21,11 @@ internal sealed class Session
 
     private Session(EtcdEndpoints endpoints, TimeProvider time, LeaseId lease, long sentAt, TimeSpan timeToLive)
     {
-        (_endpoints, _time, Lease) = (endpoints, time, lease);
-        (_sentAt, _timeToLive) = (sentAt, timeToLive);
+        _endpoints = endpoints;
+        _time = time;
+        Lease = lease;
+        _sentAt = sentAt;
+        _timeToLive = timeToLive;
     }
 
     public LeaseId Lease { get; }

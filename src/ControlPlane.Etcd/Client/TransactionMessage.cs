@@ -118,21 +118,24 @@ internal sealed class TransactionMessage
         switch (compare)
         {
             case Compare.CreatedRevision created:
-                (message.Target, message.CreateRevision) =
-                    (CompareMessage.Types.CompareTarget.Create, created.Target.Value);
+                message.Target = CompareMessage.Types.CompareTarget.Create;
+                message.CreateRevision = created.Target.Value;
                 break;
             case Compare.ModifiedRevision modified:
-                (message.Target, message.ModRevision) = (CompareMessage.Types.CompareTarget.Mod, modified.Target.Value);
+                message.Target = CompareMessage.Types.CompareTarget.Mod;
+                message.ModRevision = modified.Target.Value;
                 break;
             case Compare.Version version:
-                (message.Target, message.Version) = (CompareMessage.Types.CompareTarget.Version, version.Target);
+                message.Target = CompareMessage.Types.CompareTarget.Version;
+                message.Version = version.Target;
                 break;
             case Compare.Value value:
-                (message.Target, message.Value) =
-                    (CompareMessage.Types.CompareTarget.Value, UnsafeByteOperations.UnsafeWrap(value.Target));
+                message.Target = CompareMessage.Types.CompareTarget.Value;
+                message.Value = UnsafeByteOperations.UnsafeWrap(value.Target);
                 break;
             case Compare.Lease lease:
-                (message.Target, message.Lease) = (CompareMessage.Types.CompareTarget.Lease, lease.Target.Value);
+                message.Target = CompareMessage.Types.CompareTarget.Lease;
+                message.Lease = lease.Target.Value;
                 break;
             default:
                 throw new InvariantViolationException($"no such comparison: {compare.GetType().Name}");

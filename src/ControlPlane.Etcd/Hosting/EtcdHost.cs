@@ -35,7 +35,12 @@ public sealed class EtcdHost : IAsyncDisposable
     private readonly TaskSupervisor _tasks;
     private bool _isDisposed;
 
-    private EtcdHost(WebApplication app, TaskSupervisor tasks, Uri url) => (_app, _tasks, Url) = (app, tasks, url);
+    private EtcdHost(WebApplication app, TaskSupervisor tasks, Uri url)
+    {
+        _app = app;
+        _tasks = tasks;
+        Url = url;
+    }
 
     /// <summary>Faults if watches no longer advance, in which case the process must exit.</summary>
     public Task WhenFailed => _tasks.WhenFailed;
@@ -96,7 +101,8 @@ public sealed class EtcdHost : IAsyncDisposable
         builder.Services.AddRoutingCore();
         builder.Services.AddGrpc(grpc =>
         {
-            (grpc.MaxReceiveMessageSize, grpc.MaxSendMessageSize) = (ReceivedBytesMax, null);
+            grpc.MaxReceiveMessageSize = ReceivedBytesMax;
+            grpc.MaxSendMessageSize = null;
             if (options.Audit is { } audit) grpc.Interceptors.Add<AuditInterceptor>(audit);
         });
         builder.Services.AddSingleton<IServiceMethodProvider<KeyService>, KeyMethods>();

@@ -20,7 +20,8 @@ internal sealed class LeaderMonitor
 
     public LeaderMonitor(IReplicatedStore store, TaskSupervisor tasks, TimeProvider time)
     {
-        (_store, _time) = (store, time);
+        _store = store;
+        _time = time;
         tasks.RunCritical("etcd-leader-monitor", MonitorAsync);
     }
 

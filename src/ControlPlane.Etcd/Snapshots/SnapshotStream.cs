@@ -104,9 +104,15 @@ internal sealed class SnapshotStream(
             Blob = UnsafeByteOperations.UnsafeWrap(_chunk.AsMemory(0, _filled)),
             RemainingBytes = isLast ? 0 : (ulong)Math.Max(PaddingBytes, sizeBytesEstimate - _sizeBytes),
         };
-        if (_header is not null) (chunk.Header, _header) = (_header, null);
+        if (_header is not null)
+        {
+            chunk.Header = _header;
+            _header = null;
+        }
+
         await chunks.WriteAsync(chunk);
         // The sent message owns its array.
-        (_chunk, _filled) = (new byte[ChunkSizeBytes], 0);
+        _chunk = new byte[ChunkSizeBytes];
+        _filled = 0;
     }
 }

@@ -43,7 +43,12 @@ internal sealed class WatchResponseFrames(IBufferWriter<byte> body)
     /// <param name="eventBytes">Their total length.</param>
     public void Write(ResponseHeader header, long watchId, bool isFragment, ReadOnlySpan<byte[]> events, int eventBytes)
     {
-        if (!header.Equals(_headerOf)) (_headerOf, _header) = (header, header.ToByteArray());
+        if (!header.Equals(_headerOf))
+        {
+            _headerOf = header;
+            _header = header.ToByteArray();
+        }
+
         Span<byte> head = stackalloc byte[HeadSizeMax + _header.Length];
         var headSize = Wire.WriteBytes(head, HeaderTag, _header);
         headSize += Wire.WriteField(head[headSize..], WatchIdTag, (ulong)watchId);

@@ -189,7 +189,8 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         {
             if (range.IsEmpty || _watches.ContainsKey(request.WatchId) && request.WatchId != 0)
             {
-                (created.WatchId, created.Canceled) = (-1, true);
+                created.WatchId = -1;
+                created.Canceled = true;
                 created.CancelReason = range.IsEmpty
                     ? "mvcc: watcher range is empty"
                     : "mvcc: duplicate watch ID provided on the WatchStream";
@@ -325,7 +326,10 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     {
         watch.HasSent = true;
         var encoded = new byte[events.Count][];
-        var (start, whole, size, wholeSize) = (0, 0, 0, 0);
+        var start = 0;
+        var whole = 0;
+        var size = 0;
+        var wholeSize = 0;
         for (var index = 0; index < encoded.Length; index++)
         {
             encoded[index] = events[index].Encoded(watch.WantsPrevious);
@@ -337,10 +341,12 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             {
                 SendRevisions(
                     watch, encoded.AsSpan(start..whole), wholeSize, events[whole - 1].Change.Revision, frames);
-                (start, size) = (whole, size - wholeSize);
+                start = whole;
+                size -= wholeSize;
             }
 
-            (whole, wholeSize) = (index + 1, size);
+            whole = index + 1;
+            wholeSize = size;
         }
 
         SendRevisions(watch, encoded.AsSpan(start), size, through, frames);
@@ -352,7 +358,8 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         var header = store.Header(through);
         while (watch.AllowsFragments && size > responseBytesMax && events.Length > 1)
         {
-            var (count, part) = (1, events[0].Length);
+            var count = 1;
+            var part = events[0].Length;
             while (count < events.Length && part + events[count].Length <= responseBytesMax)
             {
                 part += events[count++].Length;

@@ -114,7 +114,8 @@ internal sealed class LayerReader(Stream archive)
     private LayerEntry ReadGnuSparse(LayerEntry entry)
     {
         const int numberBytes = 12;
-        var (size, numbers) = (ReadNumber(483, numberBytes), new List<long>());
+        var size = ReadNumber(483, numberBytes);
+        var numbers = new List<long>();
         for (var (at, end) = (386, 482); ; (at, end) = (0, 504))
         {
             for (; at < end && _block[at] != 0; at += numberBytes) numbers.Add(ReadNumber(at, numberBytes));
@@ -184,11 +185,13 @@ internal sealed class LayerReader(Stream archive)
     private void VerifyChecksum()
     {
         // Some old tar implementations sum the bytes as signed values.
-        var (unsigned, signed) = (0, 0);
+        var unsigned = 0;
+        var signed = 0;
         for (var i = 0; i < BlockBytes; i++)
         {
             var value = i is >= 148 and < 156 ? (byte)' ' : _block[i];
-            (unsigned, signed) = (unsigned + value, signed + (sbyte)value);
+            unsigned += value;
+            signed = signed + (sbyte)value;
         }
 
         var stated = ReadNumber(148, 8);
@@ -280,7 +283,8 @@ internal sealed class LayerReader(Stream archive)
             data = data[length..];
             var equals = record.IndexOf((byte)'=');
             if (equals <= 0) throw new InvalidDataException("archive: invalid extended header");
-            var (key, value) = (Encoding.Latin1.GetString(record[..equals]), record[(equals + 1)..].ToArray());
+            var key = Encoding.Latin1.GetString(record[..equals]);
+            var value = record[(equals + 1)..].ToArray();
 
             // Sparse format 0.0 repeats these two keys; together they are the map of format 0.1.
             if (key is "GNU.sparse.offset" or "GNU.sparse.numbytes") sparseMap.Add(Encoding.Latin1.GetString(value));

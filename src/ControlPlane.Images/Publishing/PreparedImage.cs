@@ -22,7 +22,8 @@ public sealed class PreparedImage
             throw new InvalidDataException("the image is corrupt: manifest and config layers differ");
         }
 
-        (_config, _layers) = (config, layers);
+        _config = config;
+        _layers = layers;
         var configBlob = new BlobSource(ContentDigest.Of(config), config.Length,
             "application/vnd.oci.image.config.v1+json", _ => Task.FromResult<Stream>(new MemoryStream(config)));
         Blobs = [.. layers.Add(configBlob).DistinctBy(blob => blob.Digest)];

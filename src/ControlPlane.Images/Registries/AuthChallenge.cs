@@ -23,7 +23,8 @@ internal sealed record AuthChallenge(string Scheme, Dictionary<string, string> P
             Skip(" \t");
             if (at == header.Length || header[at] != '=')
             {
-                challenges.Add(new(name.ToLowerInvariant(), new(StringComparer.OrdinalIgnoreCase)));
+                challenges.Add(new(name.ToLowerInvariant(),
+                    new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase)));
                 continue;
             }
 

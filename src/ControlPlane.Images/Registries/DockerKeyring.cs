@@ -53,7 +53,8 @@ internal sealed class DockerKeyring
     private static RegistryLogin? LoginOf(JsonObject entry)
     {
         string StringOf(string name) => (string?)entry[name] ?? "";
-        var (user, password) = (StringOf("username"), StringOf("password"));
+        var user = StringOf("username");
+        var password = StringOf("password");
         if (StringOf("auth").Trim() is { Length: > 0 } auth)
         {
             var padded = auth + new string('=', -auth.Count(character => !char.IsWhiteSpace(character)) & 3);

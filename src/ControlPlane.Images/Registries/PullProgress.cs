@@ -29,7 +29,8 @@ internal sealed class PullProgress
     public override string ToString()
     {
         const double mebibyte = 1 << 20;
-        var (received, expected) = (Volatile.Read(ref _receivedBytes), Volatile.Read(ref _expectedBytes));
+        var received = Volatile.Read(ref _receivedBytes);
+        var expected = Volatile.Read(ref _expectedBytes);
         var state = expected == 0 ? "resolving the manifest" : string.Create(
             CultureInfo.InvariantCulture, $"{received / mebibyte:0.0} of {expected / mebibyte:0.0} MiB downloaded");
         return _retrying is { } reason ? $"{state}; retrying after: {reason}" : state;

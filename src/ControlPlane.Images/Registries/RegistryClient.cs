@@ -40,7 +40,7 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
 
     private RepositorySession NewSession(
         RegistryEndpoint endpoint, ImageReference image, RegistryLogin? login, string actions) =>
-        new(new(http, image, time), endpoint, image, login, _tokens, time)
+        new(new RegistryTransport(http, image, time), endpoint, image, login, _tokens, time)
         {
             Actions = actions,
             LoginFile = LoginFile,

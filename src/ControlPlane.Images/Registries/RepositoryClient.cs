@@ -123,7 +123,8 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
         await transport.ReadAsync(response, chunk =>
         {
             var known = (int)Math.Min(skip, chunk.Length);
-            (skip, chunk) = (skip - known, chunk[known..]);
+            skip -= known;
+            chunk = chunk[known..];
             if ((length += chunk.Length) > blob.Size)
             {
                 throw new RegistryException($"{blob.Digest} is longer than the {blob.Size} bytes announced");

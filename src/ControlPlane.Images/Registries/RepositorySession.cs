@@ -79,7 +79,8 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         var challenges = response.Headers.NonValidated.TryGetValues("WWW-Authenticate", out var headers)
             ? headers.SelectMany(AuthChallenge.Parse) : [];
         var anHourFromNow = time.GetUtcNow().AddHours(1);
-        if (login is { RegistryToken.Length: > 0 }) return new(new("Bearer", login.RegistryToken), anHourFromNow);
+        if (login is { RegistryToken.Length: > 0 }) return new(new AuthenticationHeaderValue("Bearer",
+            login.RegistryToken), anHourFromNow);
         if (challenges.FirstOrDefault(challenge => challenge.Scheme == "bearer") is { } bearer)
         {
             return await FetchTokenAsync(bearer.Parameters, cancellationToken);
@@ -114,7 +115,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
             ? Saturating.Seconds(seconds) : DefaultTokenLifetime;
 
         // Subtract a margin, so that the token does not expire in transit.
-        return new(new("Bearer", token), Saturating.Add(time.GetUtcNow(), lifetime * 0.9));
+        return new(new AuthenticationHeaderValue("Bearer", token), Saturating.Add(time.GetUtcNow(), lifetime * 0.9));
     }
 
     private async Task<HttpResponseMessage> RequestTokenAsync(

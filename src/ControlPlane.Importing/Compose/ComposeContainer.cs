@@ -11,9 +11,15 @@ internal static class ComposeContainer
     public static ImportedContainer Add(ImportedPod pod, SourceField service, ComposeVariables variables)
     {
         var main = pod.AddContainer("main", ImageOf(service, pod.Name));
-        var (entrypoint, command) = (service["entrypoint"].CommandWords(), service["command"].CommandWords());
+        var entrypoint = service["entrypoint"].CommandWords();
+        var command = service["command"].CommandWords();
         // An empty entry point removes the image's.
-        if (service["entrypoint"].Exists && entrypoint is [] or [""]) (entrypoint, command) = (command, []);
+        if (service["entrypoint"].Exists && entrypoint is [] or [""])
+        {
+            entrypoint = command;
+            command = [];
+        }
+
         main.Json.Set("command", Words(entrypoint)).Set("args", Words(command))
             .Set("workingDir", service["working_dir"].Text).Set("imagePullPolicy", PullPolicyOf(service["pull_policy"]))
             .Set("tty", service["tty"].Flag).Set("stdin", service["stdin_open"].Flag);
@@ -55,7 +61,8 @@ internal static class ComposeContainer
 
     private static void ReadEnvironment(ImportedContainer main, SourceField service, ComposeVariables variables)
     {
-        var (own, ofFiles) = (new OrderedDictionary<string, string?>(), new OrderedDictionary<string, string>());
+        var own = new OrderedDictionary<string, string?>();
+        var ofFiles = new OrderedDictionary<string, string>();
         foreach (var (name, value, field) in service["environment"].Pairs())
         {
             if ((own[name] = value ?? variables[name]) is not null) continue;
@@ -81,7 +88,8 @@ internal static class ComposeContainer
     private static void ReadResources(ImportedContainer main, SourceField service)
     {
         var resources = service["deploy"]["resources"];
-        var (limits, reserved) = (resources["limits"], resources["reservations"]);
+        var limits = resources["limits"];
+        var reserved = resources["reservations"];
         var cpus = limits["cpus"].Or(service["cpus"]).Number ?? (!service["cpu_quota"].Exists ? null
             : service["cpu_quota"].Number / Math.Max(1, service["cpu_period"].Number ?? 100_000));
         Set("cpu", ImportedContainer.Cores(cpus), ImportedContainer.Cores(

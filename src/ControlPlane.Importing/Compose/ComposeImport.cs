@@ -53,7 +53,8 @@ internal sealed partial class ComposeImport
         foreach (var extension in Project.Members.Where(member => member.Name.StartsWith("x-"))) extension.MarkRead();
         var aliases = _services.SelectMany(service => service["links"].Items).ToLookup(
             link => link.Required.Split(':')[0], link => link.Required.Split(':')[^1]);
-        var (order, owners) = (new ComposeStartOrder(_services), new Dictionary<string, SourceField>());
+        var order = new ComposeStartOrder(_services);
+        var owners = new Dictionary<string, SourceField>();
         if (_services.Find(service => !owners.TryAdd(NameFor(service.Name), service)) is { } twin)
         {
             var name = NameFor(twin.Name);
@@ -92,7 +93,8 @@ internal sealed partial class ComposeImport
 
     private static JsonObject ToWorkload(ImportedPod pod, SourceField service, ComposeStartOrder order, bool isActive)
     {
-        var (deploy, replicas) = (service["deploy"], ReplicasOf(service));
+        var deploy = service["deploy"];
+        var replicas = ReplicasOf(service);
         var restart = deploy["restart_policy"]["condition"].Or(service["restart"]);
         var policy = restart.Text?.Split(':', 2);
         var mode = deploy["mode"].OneOf("replicated", "global", "replicated-job");
@@ -130,7 +132,8 @@ internal sealed partial class ComposeImport
 
     private bool IsActive(SourceField service)
     {
-        var (profiles, active) = (service["profiles"].Texts, _variables["COMPOSE_PROFILES"]?.Split(',') ?? []);
+        var profiles = service["profiles"].Texts;
+        var active = _variables["COMPOSE_PROFILES"]?.Split(',') ?? [];
         if (profiles.Count == 0 || active.Intersect([.. profiles, "*"]).Any()) return true;
         service["profiles"].Warn($"it gets no pods unless you import it with COMPOSE_PROFILES={profiles[0]}");
         return false;

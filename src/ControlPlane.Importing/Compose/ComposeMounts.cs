@@ -75,7 +75,9 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
 
     private void ReadLongVolume(SourceField volume)
     {
-        var (type, source, target) = (volume["type"].Text, volume["source"].Text ?? "", volume["target"].Required);
+        var type = volume["type"].Text;
+        var source = volume["source"].Text ?? "";
+        var target = volume["target"].Required;
         var isReadOnly = type != "tmpfs" && volume["read_only"].Flag == true;
         if (type == "tmpfs") MountMemory(target, volume["tmpfs"]["size"].SizeBytes());
         else if (type is null or "volume")
@@ -112,7 +114,8 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     {
         if (isSingle)
         {
-            var (service, path) = (main.Pod.Name, target.TrimEnd('/'));
+            var service = main.Pod.Name;
+            var path = target.TrimEnd('/');
             return AddClaim(volume, NameFor($"{service}-{path}"), $"{path} of {ProjectName}_{service}");
         }
 
@@ -182,7 +185,8 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     private void ReadFile(SourceField use, SourceField declarations, bool isSecret)
     {
         var declared = declarations[(use.IsObject ? use["source"] : use).Required];
-        var (name, type) = (NameOf(declared), isSecret ? "secret generic" : "configmap");
+        var name = NameOf(declared);
+        var type = isSecret ? "secret generic" : "configmap";
         var text = declared["environment"].Text is { } variable ? variables[variable] : declared["content"].Value;
         var content = text is not null ? Encoding.UTF8.GetBytes(text)
             : declared["file"].Text is { } file ? ContentOf(declared, SourceFiles.Beside(use.File, file)) : null;

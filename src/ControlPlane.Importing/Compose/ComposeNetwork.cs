@@ -18,7 +18,8 @@ internal static partial class ComposeNetwork
     /// <param name="aliases">The names that the links of other services give it.</param>
     public static List<JsonObject> Read(ImportedContainer main, SourceField service, IEnumerable<string> aliases)
     {
-        var (pod, mode) = (main.Pod, service["network_mode"].Or(service["net"]));
+        var pod = main.Pod;
+        var mode = service["network_mode"].Or(service["net"]);
         if (mode.Text == "host") pod.UseHostNetwork();
         else if (mode.Text is not ("bridge" or "default")) mode.LeaveOut("each pod has its own network");
         ReadResolver(pod, service);
@@ -51,7 +52,8 @@ internal static partial class ComposeNetwork
         var text = !port.IsObject ? port.Text ?? "" : $"{port["host_ip"].Text}:{port["published"].Text}:"
             + $"{port["target"].Required}/{port["protocol"].Text ?? "tcp"}";
         var parts = PortSyntax().Match(text.Trim()).Groups;
-        var (outer, inner) = (RangeOf(parts["published"]), RangeOf(parts["target"]));
+        var outer = RangeOf(parts["published"]);
+        var inner = RangeOf(parts["target"]);
         if (inner.Length is 0 or > RangeLengthMax)
         {
             port.LeaveOut($"\"{text}\" is not [[IP:]PORT:]PORT[/PROTOCOL], with at most {RangeLengthMax} ports");

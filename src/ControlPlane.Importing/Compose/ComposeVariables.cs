@@ -65,7 +65,9 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
     {
         if (match.Value == "$$") return "$";
         if (match.Value == "${" || depth > DepthMax) throw field.Invalid("has an invalid ${…}; write $$ for a $");
-        var (name, rule, rest) = (match.Groups["name"].Value, match.Groups["rule"].Value, match.Groups["rest"].Value);
+        var name = match.Groups["name"].Value;
+        var rule = match.Groups["rule"].Value;
+        var rest = match.Groups["rest"].Value;
         var value = lookup(name) is "" && rule.StartsWith(':') ? null : lookup(name);
         if ((_substitutedChars += value?.Length ?? 0) > SubstitutedCharsMax)
         {

@@ -18,7 +18,8 @@ internal sealed partial class AuroraImport
     public AuroraImport(SourceField job)
     {
         var name = $"{job["role"].Text}-{job["environment"].Text}-{job["name"].Or(job["task"]["name"]).Required}";
-        (_job, _pod) = (job, new(NameFor(name), job));
+        _job = job;
+        _pod = new(NameFor(name), job);
         _isService = job["cron_schedule"].Text is null && job["service"].Or(job["daemon"]).Flag == true;
     }
 
@@ -58,7 +59,8 @@ internal sealed partial class AuroraImport
     // Processes that others wait for become init containers. Returns the first of the other containers.
     private ImportedContainer ReadProcesses()
     {
-        var (all, constraints) = (_job["task"]["processes"].Items, _job["task"]["constraints"]);
+        var all = _job["task"]["processes"].Items;
+        var constraints = _job["task"]["constraints"];
         foreach (var final in all.Where(process => process["final"].Flag == true))
         {
             final.LeaveOut("a pod has no final processes; use a Workflow step with when: AllEnded");
@@ -81,7 +83,8 @@ internal sealed partial class AuroraImport
         ImportedContainer? main = null;
         foreach (var process in layers.SelectMany(layer => layer).SelectMany(step => processes[step.Name]))
         {
-            var (name, isSidecar) = (process["name"].Required, process["ephemeral"].Flag == true);
+            var name = process["name"].Required;
+            var isSidecar = process["ephemeral"].Flag == true;
             var isInit = isSidecar || awaited.Contains(name);
             var container = AddContainer(name, isInit, isMain: !isInit && main is null);
             container.Json["command"] = ShellCommand(process["cmdline"], container);
@@ -96,7 +99,8 @@ internal sealed partial class AuroraImport
     private ImportedContainer AddContainer(string name, bool isInit, bool isMain)
     {
         var settings = _job["container"]["docker"].Or(_job["container"]["mesos"]).Or(_job["container"]);
-        var (image, resources) = (settings["image"], _job["task"]["resources"]);
+        var image = settings["image"];
+        var resources = _job["task"]["resources"];
         if (image.IsObject) image = image["docker"].Or(image);
         var container = _pod.AddContainer(
             name, image.IsObject ? $"{image["name"].Required}:{image["tag"].Required}" : image.Text, isInit);
@@ -143,7 +147,8 @@ internal sealed partial class AuroraImport
     // Every job has this configuration, but Aurora uses its HTTP check only for a task with a port named "health".
     private void ReadHealthCheck(ImportedContainer main, SourceField check)
     {
-        var (shell, http) = (check["health_checker"]["shell"]["shell_command"], check["health_checker"]["http"]);
+        var shell = check["health_checker"]["shell"]["shell_command"];
+        var http = check["health_checker"]["http"];
         if (!shell.Exists && !_ports.Contains("health")) return;
         var probe = shell.Exists ? Map(("exec.command", ShellCommand(shell, main, isProbe: true)))
             : Map(("httpGet.port", "health"), ("httpGet.path", http.Or(check)["endpoint"].Text ?? "/health"));
@@ -155,7 +160,8 @@ internal sealed partial class AuroraImport
 
     private void ReadConstraint(SourceField constraint)
     {
-        var (label, value) = (TaskFields.NodeLabelFor(constraint.Name), constraint.Required);
+        var label = TaskFields.NodeLabelFor(constraint.Name);
+        var value = constraint.Required;
         if (label == "dedicated") constraint.LeaveOut("taint those nodes, and add a toleration and a nodeSelector");
         else if (value == "limit:1") _pod.Colocate(label, isTogether: false);
         else if (value.StartsWith("limit:"))

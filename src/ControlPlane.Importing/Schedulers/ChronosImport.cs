@@ -14,7 +14,8 @@ internal static partial class ChronosImport
 
     public static ImportedJob Convert(SourceField job)
     {
-        var (pod, container) = (new ImportedPod(NameFor(job["name"].Required), job), job["container"]);
+        var pod = new ImportedPod(NameFor(job["name"].Required), job);
+        var container = job["container"];
         var main = pod.AddContainer("main", container["image"].Text);
         var isDocker = container["type"].OneOf("DOCKER", "MESOS") != "MESOS" && main.HasImage;
         ReadCommand(main, job);
@@ -52,7 +53,8 @@ internal static partial class ChronosImport
 
     private static void ReadCommand(ImportedContainer main, SourceField job)
     {
-        var (command, arguments) = (job["command"], job["arguments"]);
+        var command = job["command"];
+        var arguments = job["arguments"];
         main.ReadCommand(command, arguments);
         if (command.Text is not { } text) return;
         if (job["shell"].Flag == false)

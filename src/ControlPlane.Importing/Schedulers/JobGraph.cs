@@ -44,7 +44,8 @@ internal static class JobGraph
     /// <summary>Returns one object for each schedule of a group, named after its first job.</summary>
     public static IEnumerable<JsonObject> Convert(List<ImportedJob> group)
     {
-        var (root, ids) = (group[0], group.Select(job => job.Id.Required).ToHashSet());
+        var root = group[0];
+        var ids = group.Select(job => job.Id.Required).ToHashSet();
         if (group.Find(job => (job.Parents.Count == 0 || job.Schedules.Count > 0)
             && ScheduleOf(job) != ScheduleOf(root)) is { } other)
         {

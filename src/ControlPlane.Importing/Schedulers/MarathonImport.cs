@@ -23,7 +23,8 @@ internal static class MarathonImport
 
     private static List<JsonObject> ConvertApp(SourceField app, string id)
     {
-        var (pod, docker) = (new ImportedPod(NameFor(id), app), app["container"]["docker"]);
+        var pod = new ImportedPod(NameFor(id), app);
+        var docker = app["container"]["docker"];
         var main = pod.AddContainer("main", docker["image"].Text);
         var isDocker = app["container"]["type"].OneOf("DOCKER", "MESOS") != "MESOS" && main.HasImage;
         main.ReadCommand(app["cmd"], app["args"]);
@@ -49,7 +50,8 @@ internal static class MarathonImport
         var mappings = app["container"]["portMappings"].Or(docker["portMappings"]).Items;
         var isHost = IsHostNetwork(main.Pod, app["networks"].Items.FirstOrDefault()?["mode"] ?? docker["network"],
             byDefault: mappings.Count == 0 && !app["ipAddress"].Exists);
-        var (ports, definitions) = (new MarathonPorts(main.Pod, isHost), app["portDefinitions"].Or(app["ports"]));
+        var ports = new MarathonPorts(main.Pod, isHost);
+        var definitions = app["portDefinitions"].Or(app["ports"]);
         var isMapped = mappings.Count > 0 && !(isHost && definitions.Exists);
         foreach (var port in isMapped ? mappings : definitions.Items)
         {
@@ -68,7 +70,8 @@ internal static class MarathonImport
 
     private static List<JsonObject> ConvertPod(SourceField source, string id)
     {
-        var (pod, secrets) = (new ImportedPod(NameFor(id), source), source["secrets"]);
+        var pod = new ImportedPod(NameFor(id), source);
+        var secrets = source["secrets"];
         var tasks = source["containers"].Items
             .ConvertAll(task => (task, pod.AddContainer(task["name"].Required, task["image"]["id"].Text)));
         var ports = new MarathonPorts(

@@ -26,7 +26,8 @@ internal sealed class MarathonPorts(ImportedPod pod, bool isHostNetwork)
         var defined = Positive(fields?["port"] ?? port);
         var host = Positive(fields?["hostPort"]) ?? (isRequired ? defined : null);
         var inner = isHostNetwork ? host : Positive(fields?["containerPort"]) ?? host;
-        var (id, protocols) = (fields?["name"].Text, ProtocolsOf(fields?["protocol"]));
+        var id = fields?["name"].Text;
+        var protocols = ProtocolsOf(fields?["protocol"]);
         if (id.AsSpan().ContainsAnyExceptInRange(' ', '~') || id.AsSpan().Contains('='))
         {
             throw port["name"].Invalid("cannot be part of a variable's name; use ASCII letters, digits and dashes");

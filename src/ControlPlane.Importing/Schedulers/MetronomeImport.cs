@@ -10,7 +10,8 @@ internal static class MetronomeImport
 {
     public static ImportedJob Convert(SourceField job)
     {
-        var (pod, run) = (new ImportedPod(NameFor(job["id"].Required), job), job["run"]);
+        var pod = new ImportedPod(NameFor(job["id"].Required), job);
+        var run = job["run"];
         var image = run["docker"].Or(run["ucr"]["image"]);
         var main = pod.AddContainer("main", image["image"].Or(image["id"]).Text);
         image["kind"].OneOf("docker");

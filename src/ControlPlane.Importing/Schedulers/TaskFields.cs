@@ -67,7 +67,8 @@ internal static partial class TaskFields
 
         foreach (var parameter in docker["parameters"].Items)
         {
-            var (key, value) = (parameter["key"].Or(parameter["name"]).Required, parameter["value"]);
+            var key = parameter["key"].Or(parameter["name"]).Required;
+            var value = parameter["value"];
             if (key is "cap-add" or "cap-drop") container.ChangeCapability(key["cap-".Length..], value.Required);
             else if (key == "user") container.SetUser(value);
             else if (key == "workdir") container.Json["workingDir"] = value.Required;
@@ -91,7 +92,8 @@ internal static partial class TaskFields
             List<string> parts = one.IsList ? one.Texts : !one.IsObject ? [.. one.Required.Split(':', 3)]
                 : [one["attribute"].Or(one["fieldName"]).Required, one["operator"].Required, one["value"].Text ?? ""];
             if (parts.Count is not (2 or 3)) throw one.Invalid("must have an attribute, an operator and maybe a value");
-            var (label, value) = (NodeLabelFor(parts[0]), parts.ElementAtOrDefault(2) ?? "");
+            var label = NodeLabelFor(parts[0]);
+            var value = parts.ElementAtOrDefault(2) ?? "";
             switch (parts[1].ToUpperInvariant(), value)
             {
                 case ("UNIQUE", "") or ("MAX_PER", "1") or ("CLUSTER", ""):

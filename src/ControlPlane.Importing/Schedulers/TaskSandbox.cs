@@ -47,7 +47,8 @@ internal static class TaskSandbox
         foreach (var volume in volumes.Items.OrderBy(volume => volume["hostPath"].Exists))
         {
             var path = PathOf(volume["containerPath"].Or(volume["container_path"]));
-            var (host, isReadOnly) = (HostPathOf(volume), volume["mode"].OneOf("RO", "RW") == "RO");
+            var host = HostPathOf(volume);
+            var isReadOnly = volume["mode"].OneOf("RO", "RW") == "RO";
             if (host.Text is null or ['/', ..])
             {
                 mounted[path] = AddVolume(container.Pod, $"{Path.GetFileName(path)}-{volume.Name}", volume, secrets);

@@ -23,8 +23,12 @@ internal sealed class SourceField
     private Dictionary<string, SourceField>? _children;
     private bool _isRead, _isPartlyRead;
 
-    public SourceField(JsonNode? node, string file, ICollection<string> warnings) =>
-        (_node, File, _warnings) = (node, file, warnings);
+    public SourceField(JsonNode? node, string file, ICollection<string> warnings)
+    {
+        _node = node;
+        File = file;
+        _warnings = warnings;
+    }
 
     public string File { get; }
 

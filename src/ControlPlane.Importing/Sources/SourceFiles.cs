@@ -15,7 +15,8 @@ internal static class SourceFiles
     public static List<JsonNode> ReadDocuments(string path)
     {
         using var file = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path);
-        var (content, buffer) = (new MemoryStream(), new byte[1 << 16]);
+        var content = new MemoryStream();
+        var buffer = new byte[1 << 16];
         while (content.Length <= DocumentBytesMax && file.Read(buffer) is > 0 and var count)
         {
             content.Write(buffer, 0, count);

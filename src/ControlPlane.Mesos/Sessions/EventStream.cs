@@ -93,11 +93,14 @@ internal sealed class EventStream(FrameworkCache cache, string role, TimeProvide
         lock (_lock)
         {
             due = (_changedPods, _changedOffers, _replies);
-            (_changedPods, _changedOffers, _replies) = ([], [], []);
+            _changedPods = [];
+            _changedOffers = [];
+            _replies = [];
         }
 
         if (isTick) due.Pods.UnionWith(_unacknowledged.Keys);
-        var (events, offers) = (new List<Event>(), new OfferList());
+        var events = new List<Event>();
+        var offers = new OfferList();
         foreach (var update in due.Replies.Concat(due.Pods.SelectMany(UpdatesOf)))
         {
             update.Timestamp = time.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0;
@@ -124,7 +127,8 @@ internal sealed class EventStream(FrameworkCache cache, string role, TimeProvide
     private List<TaskUpdate> UpdatesOf(string podName)
     {
         _unacknowledged.Remove(podName, out var before);
-        var (updates, deliveries) = (new List<TaskUpdate>(), new List<Delivery>());
+        var updates = new List<TaskUpdate>();
+        var deliveries = new List<Delivery>();
         foreach (var task in cache.FindPod(podName) is { } pod ? MesosTask.In(pod) : [])
         {
             if (task.NextUpdate() is not { } update) continue;
@@ -140,7 +144,8 @@ internal sealed class EventStream(FrameworkCache cache, string role, TimeProvide
 
     private ResourceOffer Convert(Offer offer)
     {
-        var (node, allocation) = (offer.Spec.NodeName, new AllocationInfo { Role = role });
+        var node = offer.Spec.NodeName;
+        var allocation = new AllocationInfo { Role = role };
         var address = cache.FindNode(node)?.Status.Addresses.FirstOrDefault(one => one.Type == "InternalIP")?.Address;
         var ports = offer.Spec.HostPorts.Select(range => new ValueRange { Begin = range.Begin, End = range.End });
         List<Resource> resources =
@@ -151,7 +156,12 @@ internal sealed class EventStream(FrameworkCache cache, string role, TimeProvide
             new() { Name = "ports", Type = ValueKind.Ranges, Ranges = new() { Range = { ports } } },
         ];
         // Disk and ports are never oversubscribed.
-        if (offer.Spec.Revocable == true) (resources[0].Revocable, resources[1].Revocable) = (new(), new());
+        if (offer.Spec.Revocable == true)
+        {
+            resources[0].Revocable = new();
+            resources[1].Revocable = new();
+        }
+
         resources.RemoveAll(resource => resource is { Scalar.Value: 0 } or { Ranges.Range.Count: 0 });
         resources.ForEach(resource => (resource.Role, resource.AllocationInfo) = ("*", allocation));
         var attributes = offer.Spec.NodeLabels?.Select(label =>

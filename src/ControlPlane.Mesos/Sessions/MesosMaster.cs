@@ -36,8 +36,11 @@ internal sealed partial class MesosMaster : IController
 
     public MesosMaster(ControllerContext context)
     {
-        (_context, _registration, _frameworks) = (context, new(context), context.Informers.For(Framework.Resource));
-        var (pods, offers) = (context.Informers.For(Pod.Resource), context.Informers.For(Offer.Resource));
+        _context = context;
+        _registration = new(context);
+        _frameworks = context.Informers.For(Framework.Resource);
+        var pods = context.Informers.For(Pod.Resource);
+        var offers = context.Informers.For(Offer.Resource);
         _informers = [_frameworks, pods, offers, context.Informers.For(Node.Resource)];
         pods.OnChange(change =>
         {
@@ -98,7 +101,8 @@ internal sealed partial class MesosMaster : IController
 
         foreach (var informer in _informers) await informer.WhenSynced(cancellationToken);
         var framework = await _registration.RegisterAsync(user, info, cancellationToken);
-        var (cache, role) = (new FrameworkCache(_context, framework), Registration.RoleOf(info));
+        var cache = new FrameworkCache(_context, framework);
+        var role = Registration.RoleOf(info);
         var session = new MesosSession(cache, new(cache, role, _context.Time), _registration, user.Name);
         _sessions.AddOrUpdate(Registration.IdOf(cache.Key), session, (_, replaced) =>
         {
@@ -145,10 +149,12 @@ internal sealed partial class MesosMaster : IController
     // The preconditions make the deletion and the patch fail if the framework has just subscribed again.
     private async Task SweepAsync(string id, ResourceObject item, CancellationToken cancellationToken)
     {
-        var (framework, session) = (item.As<Framework>(), SessionOf(item.Key));
+        var framework = item.As<Framework>();
+        var session = SessionOf(item.Key);
         if (Registration.FailoverTimeoutOf(framework) is not { } timeout || framework.Metadata.IsBeingDeleted) return;
         var (since, timeoutMin) = _absences.GetOrAdd(id, (_context.Time.GetTimestamp(), ElectionGrace));
-        var (absence, wanted) = (_context.Time.GetElapsedTime(since), session?.WantsOffers == true);
+        var absence = _context.Time.GetElapsedTime(since);
+        var wanted = session?.WantsOffers == true;
         if (session is null && absence >= timeout && absence >= timeoutMin)
         {
             await _context.Client.DeleteAsync(item.Key, new(ResourceVersion: item.ResourceVersion), cancellationToken);

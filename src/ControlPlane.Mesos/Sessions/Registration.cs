@@ -87,7 +87,8 @@ internal sealed class Registration(ControllerContext context)
             RequireStreamAccess(user, homes[0]);
             metadata["generateName"] = $"{TaskPods.Slug(info.Name)}-";
             // The smallest offer that Mesos makes.
-            (spec["resources"], spec["wholeNode"]) = (new JsonObject { ["cpu"] = "10m", ["memory"] = "32Mi" }, true);
+            spec["resources"] = new JsonObject { ["cpu"] = "10m", ["memory"] = "32Mi" };
+            spec["wholeNode"] = true;
             return await user.Client.CreateAsync(
                 Framework.Resource, homes[0], JsonBytes.Of(document), Write, cancellationToken);
         }

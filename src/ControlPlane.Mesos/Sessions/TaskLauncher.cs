@@ -63,7 +63,9 @@ internal sealed class TaskLauncher(FrameworkCache cache, EventStream events, IRe
 
     private async Task<bool> TryLaunchAsync(Offer offer, List<Group> groups, CancellationToken cancellationToken)
     {
-        var (find, ids, valid) = (cache.NewLookup(), new HashSet<string>(), new List<Group>());
+        var find = cache.NewLookup();
+        var ids = new HashSet<string>();
+        var valid = new List<Group>();
         foreach (var group in groups)
         {
             var duplicate = group.Tasks.Select(task => task.TaskId.Value)

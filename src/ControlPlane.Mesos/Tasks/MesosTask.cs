@@ -61,7 +61,8 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
         var repeat = stage is UpdateStage.Healthy or UpdateStage.Unhealthy && HealthCount > 0 ? $"/{HealthCount}" : "";
         var bytes = SHA256.HashData(Encoding.UTF8.GetBytes($"{Pod.Metadata.Uid}/{Index}/{stage}{repeat}"));
         // The version and variant of a random UUID, which some clients check.
-        (bytes[6], bytes[8]) = ((byte)((bytes[6] & 0x0f) | 0x40), (byte)((bytes[8] & 0x3f) | 0x80));
+        bytes[6] = (byte)((bytes[6] & 0x0f) | 0x40);
+        bytes[8] = (byte)((bytes[8] & 0x3f) | 0x80);
         return ByteString.CopyFrom(bytes, 0, 16);
     }
 
@@ -96,13 +97,15 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
     {
         var update = Terminal()
             ?? Update(Container?.State.Running is null ? TaskState.TaskStaging : TaskState.TaskRunning);
-        (update.Source, update.Reason) = (Source.Master, Reason.Reconciliation);
+        update.Source = Source.Master;
+        update.Reason = Reason.Reconciliation;
         return update;
     }
 
     private TaskUpdate? Terminal()
     {
-        var (exit, grace) = (Container?.State.Terminated, Pod.Metadata.DeletionGracePeriodSeconds ?? 0);
+        var exit = Container?.State.Terminated;
+        var grace = Pod.Metadata.DeletionGracePeriodSeconds ?? 0;
         var disruption = Pod.Status.Conditions.Find("DisruptionTarget");
         if (Pod.Metadata.DeletionTimestamp is { } due && !(exit?.FinishedAt < due - Saturating.Seconds(grace)))
         {

@@ -62,7 +62,8 @@ internal static class TaskPods
 
     private static Container ContainerOf(TaskInfo task, int index)
     {
-        var (command, docker) = (task.Command, task.Container?.Docker);
+        var command = task.Command;
+        var docker = task.Container?.Docker;
         var user = command.User switch { "" => (long?)null, "root" => 0, var uid => uint.Parse(uid) };
         var probe = task.HealthCheck is { } check ? ProbeOf(check) : null;
         return new()

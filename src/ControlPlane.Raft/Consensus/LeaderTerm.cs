@@ -25,7 +25,8 @@ internal sealed class LeaderTerm
 
     public LeaderTerm(RaftNode node, Effects effects)
     {
-        (_node, _sender) = (node, new EntrySender(node));
+        _node = node;
+        _sender = new EntrySender(node);
         // Entries of earlier terms are never committed by counting replicas. Committing the no-op commits them (Raft
         // §5.4.2, figure 8).
         FirstIndex = node.Log.LastIndex.Next;

@@ -12,7 +12,8 @@ internal sealed class ElectionTimer
 
     public ElectionTimer(int electionTicks, ulong seed)
     {
-        (_electionTicks, _state) = (electionTicks, seed);
+        _electionTicks = electionTicks;
+        _state = seed;
         _sinceLeaderTicks = electionTicks;
         ResetRandomized();
     }

@@ -118,17 +118,21 @@ internal sealed class RaftLog
         Remove(0, (int)(index.Value - Base.Value));
         _configurations.RemoveAll(held => held.Index <= index);
         _configurations.Insert(0, (index, configuration));
-        (Base, BaseTerm) = (index, term.Value);
+        Base = index;
+        BaseTerm = term.Value;
     }
 
     /// <summary>Discards all entries and restarts the log after a snapshot.</summary>
     public void ResetTo(SnapshotMetadata snapshot)
     {
         _entries.Clear();
-        (SizeBytes, _cachedBytes, EvictedTo) = (0, 0, snapshot.Index);
+        SizeBytes = 0;
+        _cachedBytes = 0;
+        EvictedTo = snapshot.Index;
         _configurations.Clear();
         _configurations.Add((snapshot.Index, snapshot.Configuration));
-        (Base, BaseTerm) = (snapshot.Index, snapshot.Term);
+        Base = snapshot.Index;
+        BaseTerm = snapshot.Term;
     }
 
     private int PositionOf(LogIndex index)

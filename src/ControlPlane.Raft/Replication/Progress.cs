@@ -66,8 +66,11 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
         return true;
     }
 
-    public void EndLoad(bool hasFailed) =>
-        (_isLoading, _loadBackoffTicks) = (false, hasFailed ? options.ElectionTicks : 0);
+    public void EndLoad(bool hasFailed)
+    {
+        _isLoading = false;
+        _loadBackoffTicks = hasFailed ? options.ElectionTicks : 0;
+    }
 
     public void MarkActive() => _inactiveTicks = 0;
 
@@ -170,7 +173,8 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
 
     private void Become(ProgressState state, LogIndex next)
     {
-        (State, Next) = (state, next);
+        State = state;
+        Next = next;
         _window.Clear();
         _windowBytes = 0;
         _isProbeSent = false;

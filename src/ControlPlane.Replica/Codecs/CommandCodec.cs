@@ -307,7 +307,8 @@ internal static class CommandCodec
                     reader.TryReadNil() ? null : reader.ReadInt32());
             case 4:
                 Pack.ExpectFields(tag, count, 3);
-                var (key, value) = (Pack.ReadBytes(ref reader), Pack.ReadBytesOrNil(ref reader));
+                var key = Pack.ReadBytes(ref reader);
+                var value = Pack.ReadBytesOrNil(ref reader);
                 var keepsLease = reader.TryReadNil();
                 return new Operation.Put(
                     key, value ?? default, keepsLease ? LeaseId.None : new LeaseId(reader.ReadInt64()))

@@ -90,7 +90,8 @@ internal static class MembershipCodec
             case 1:
                 Pack.ExpectFields(tag, count, 5);
                 var id = new MemberId(reader.ReadUInt64());
-                var (name, address) = (Pack.ReadString(ref reader), Pack.ReadString(ref reader));
+                var name = Pack.ReadString(ref reader);
+                var address = Pack.ReadString(ref reader);
                 var role = (MemberRole)reader.ReadInt32();
                 var match = reader.ReadInt64();
                 if (!Enum.IsDefined(role)) throw Pack.Unknown("role", (int)role);

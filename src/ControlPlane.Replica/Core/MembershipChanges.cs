@@ -44,7 +44,11 @@ internal sealed class MembershipChanges : IFollowerStatus
     /// </param>
     public MembershipChanges(RaftNode node, ReplicaCoreOptions options, PeerInfo? own, ulong incarnation, IReplicaIO io)
     {
-        (_node, _options, _io, _incarnation, _tracksDiskIds) = (node, options, io, incarnation, own is not null);
+        _node = node;
+        _options = options;
+        _io = io;
+        _incarnation = incarnation;
+        _tracksDiskIds = own is not null;
         _contacts = new PeerContacts(node.Self, own);
         Committed = node.MarkAt(node.Applied).Configuration;
     }
@@ -177,7 +181,8 @@ internal sealed class MembershipChanges : IFollowerStatus
         // The Raft core rejected the change for now, so retry on the next tick. A metadata update is regenerated and
         // need not be requeued.
         if (_current.Request is not null) _waiting.Insert(0, _current);
-        (_current, _mayStart) = (null, false);
+        _current = null;
+        _mayStart = false;
     }
 
     /// <summary>Called for each applied entry.</summary>
@@ -226,7 +231,8 @@ internal sealed class MembershipChanges : IFollowerStatus
 
         _waiting.Clear();
         _forwarded.Clear();
-        (_current, _transfer) = (null, null);
+        _current = null;
+        _transfer = null;
         CompleteCallers();
     }
 

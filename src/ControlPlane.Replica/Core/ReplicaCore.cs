@@ -66,7 +66,10 @@ internal sealed class ReplicaCore
         ReplicaCoreOptions options, RaftNode node, ReplicaState state, ulong incarnation, IReplicaIO io,
         PeerInfo? own = null)
     {
-        (_options, _node, _state, _io) = (options, node, state, io);
+        _options = options;
+        _node = node;
+        _state = state;
+        _io = io;
         _self = new MemberId(node.Self.Value);
         _proposals = new PendingProposals(_self, incarnation, options);
         _reads = new PendingReads(options);
@@ -373,7 +376,8 @@ internal sealed class ReplicaCore
                 sizeBytes = 0;
             }
 
-            (proposal.SubmittedTo, proposal.SubmittedAtTick) = (leader, _nowTick);
+            proposal.SubmittedTo = leader;
+            proposal.SubmittedAtTick = _nowTick;
             batch.Add(proposal);
             sizeBytes += proposal.Command.Length;
         }

@@ -24,7 +24,11 @@ internal sealed class SequenceWindow
         foreach (var number in numbers) TryAdd(number);
     }
 
-    private SequenceWindow(ulong floor, ulong[] words) => (Floor, _words) = (floor, words);
+    private SequenceWindow(ulong floor, ulong[] words)
+    {
+        Floor = floor;
+        _words = words;
+    }
 
     public ulong Floor { get; private set; }
 
@@ -65,7 +69,8 @@ internal sealed class SequenceWindow
     public void RaiseFloor(ulong floor)
     {
         if (floor <= Floor) return;
-        var (from, to) = (Floor / BitCount, floor / BitCount);
+        var from = Floor / BitCount;
+        var to = floor / BitCount;
         if (to - from >= (ulong)_words.Length) Array.Clear(_words);
         else for (var word = from; word < to; word++) WordOf(word) = 0;
         WordOf(to) &= ulong.MaxValue << (int)(floor % BitCount);

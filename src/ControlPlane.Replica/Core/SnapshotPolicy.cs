@@ -55,13 +55,16 @@ internal sealed class SnapshotPolicy(ReplicaCoreOptions options)
     {
         _steps.Clear();
         _isRequested = false;
-        (_appliedEntriesSince, _appliedBytesSince) = (0, 0);
+        _appliedEntriesSince = 0;
+        _appliedBytesSince = 0;
     }
 
     public void OnSaveStarted()
     {
-        (_isSaving, _isRequested) = (true, false);
-        (_appliedEntriesSince, _appliedBytesSince) = (0, 0);
+        _isSaving = true;
+        _isRequested = false;
+        _appliedEntriesSince = 0;
+        _appliedBytesSince = 0;
     }
 
     /// <summary>Records a failed save (disk full). The next attempt follows after another full interval.</summary>

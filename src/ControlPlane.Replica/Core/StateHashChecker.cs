@@ -61,7 +61,12 @@ internal sealed class StateHashChecker(
     }
 
     /// <summary>Resets the check after a snapshot replaced the state.</summary>
-    public void Restart(LogIndex index) => (_applied, _pendingRequest, _reported) = (index, null, null);
+    public void Restart(LogIndex index)
+    {
+        _applied = index;
+        _pendingRequest = null;
+        _reported = null;
+    }
 
     public void Receive(PeerMessage.HashRequest request, ReplicaState state)
     {

@@ -27,7 +27,10 @@ internal sealed class DiskThread : IDisposable
     /// </param>
     public DiskThread(MemberDisk disk, Action<ulong> durable, Action<Exception> fatal, Action<string?> onDiskFull)
     {
-        (_disk, _durable, _fatal, _onDiskFull) = (disk, durable, fatal, onDiskFull);
+        _disk = disk;
+        _durable = durable;
+        _fatal = fatal;
+        _onDiskFull = onDiskFull;
         _thread = new Thread(Run) { Name = "log writer", IsBackground = true };
         _thread.Start();
     }

@@ -45,7 +45,8 @@ internal sealed class ArchiveSegment(IStorageFile file) : IDisposable
             _syncedLength = offsets[^1];
         }
 
-        (Length, LastRevision) = (offsets[^1], slots[^1].Revision);
+        Length = offsets[^1];
+        LastRevision = slots[^1].Revision;
         return [.. offsets];
     }
 

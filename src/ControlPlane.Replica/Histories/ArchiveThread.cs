@@ -27,7 +27,8 @@ internal sealed class ArchiveThread : IDisposable
 
     public ArchiveThread(ReplicaOptions options, Func<StoreView> latest)
     {
-        (_options, _latest) = (options, latest);
+        _options = options;
+        _latest = latest;
         _archive = new HistoryArchive(CreateFile, problem => options.Logger.LogError(
             "history is unreadable, so clients that need it will relist; check the disk of {Directory}: {Problem}",
             options.DataDirectory, problem.Message));

@@ -53,10 +53,16 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
         DiskThread diskThread,
         Action<ReplicaInput> post, Action<ReplicaInput> tryPost, Action<string> expel, StoreView view)
     {
-        (_options, _node, _connector, _allowList, Disk, _diskThread) =
-            (options, node, connector, allowList, disk, diskThread);
+        _options = options;
+        _node = node;
+        _connector = connector;
+        _allowList = allowList;
+        Disk = disk;
+        _diskThread = diskThread;
         PartialSnapshots = new PartialSnapshotCache(disk);
-        (_post, _tryPost, _expel) = (post, tryPost, expel);
+        _post = post;
+        _tryPost = tryPost;
+        _expel = expel;
         _leading = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         View = new Published<StoreView>(view);
         _archive = new ArchiveThread(options, () => View.Value);

@@ -24,7 +24,9 @@ internal sealed class Reencryption
     /// <exception cref="UnusableDataDirectoryException">The directory's key is missing.</exception>
     public Reencryption(ReplicaOptions options, MemberStorage storage, DiskEncryption encryption)
     {
-        (_storage, _encryption, _time) = (storage, encryption, options.TimeProvider);
+        _storage = storage;
+        _encryption = encryption;
+        _time = options.TimeProvider;
         _marker = Path.Combine(options.DataDirectory, "encrypted-with");
         if (storage.Log.Last.Index == 0 && encryption.Keys.Active is { } first)
         {

@@ -60,7 +60,10 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         ReplicaOptions options, ClusterIdentity identity, DirectoryLock directoryLock, MemberStorage storage,
         IStorageDirectory directory)
     {
-        (_options, _identity, _lock, _storage) = (options, identity, directoryLock, storage);
+        _options = options;
+        _identity = identity;
+        _lock = directoryLock;
+        _storage = storage;
         _loopThread = new(() => _inputs.Reader.Count > 0);
         var self = new ReplicaId(identity.Self.MemberId);
         var disk = new MemberDisk(storage, options.HistoryBytes, options.Encryption);
@@ -131,7 +134,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     {
         get
         {
-            var (progress, view) = (_core.Progress, Latest);
+            var progress = _core.Progress;
+            var view = Latest;
             return new MemberState(
                 _operations.ClusterId, Leadership.Self, Leadership, progress.LastIndex, progress.CommitIndex,
                 progress.AppliedIndex, progress.IsLearner,
@@ -407,7 +411,11 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
                     // Coalesce late ticks into one, and process it after the messages that arrived while this process
                     // was paused.
                     if (input is not ReplicaInput.Tick) batch.Add(input);
-                    else (hasTick, _isTickQueued) = (true, 0);
+                    else
+                    {
+                        hasTick = true;
+                        _isTickQueued = 0;
+                    }
                 }
 
                 if (hasTick) batch.Add(ReplicaInput.Tick.One);
@@ -463,7 +471,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     private void Tick()
     {
         // Wait for multiples of the interval, so that late wake-ups do not add up.
-        var (time, interval) = (_options.TimeProvider, _options.Tick.TotalMilliseconds);
+        var time = _options.TimeProvider;
+        var interval = _options.Tick.TotalMilliseconds;
         var started = time.GetTimestamp();
         while (!_stopping.Token.WaitHandle.WaitOne(
             (int)Math.Ceiling(interval - (time.GetElapsedTime(started).TotalMilliseconds % interval))))

@@ -63,15 +63,18 @@ public static class ForcedCluster
                             [new Member(new ReplicaId(found.MemberId), name, peerAddress ?? "127.0.0.1:0")]));
         }
 
-        var (state, configuration) = (recovered.State, recovered.Snapshot.Configuration);
-        var (last, term) = (recovered.Snapshot.Index, recovered.Snapshot.Term);
+        var state = recovered.State;
+        var configuration = recovered.Snapshot.Configuration;
+        var last = recovered.Snapshot.Index;
+        var term = recovered.Snapshot.Term;
         // Apply uncommitted entries too: a quorum that included this member may have committed them without this member
         // learning of it.
         foreach (var entry in recovered.Entries.Where(entry => entry.Index > recovered.Snapshot.Index))
         {
             state.Apply(entry);
             if (entry.Kind == EntryKind.Configuration) configuration = entry.Configuration!;
-            (last, term) = (entry.Index, entry.Term);
+            last = entry.Index;
+            term = entry.Term;
         }
 
         var others = configuration.Members.Where(member => member.Id.Value != found.MemberId)
@@ -85,7 +88,8 @@ public static class ForcedCluster
         {
             VersionFloor = configuration.VersionFloor,
         };
-        var (revision, keyCount) = (state.View.Revision, state.View.KeyCount);
+        var revision = state.View.Revision;
+        var keyCount = state.View.KeyCount;
         var image = DataDirectoryWriter.ImageOf(state, new SnapshotMetadata(last, term, alone), clusterId);
         var kept = $"{path}.before-{now.UtcDateTime.ToString("yyyyMMdd-HHmmss", CultureInfo.InvariantCulture)}";
         var temporary = path + ".forced";

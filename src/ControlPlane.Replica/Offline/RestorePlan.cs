@@ -18,7 +18,9 @@ public sealed class RestorePlan
 
     private RestorePlan(SnapshotReport source, ReplicaImage image, MemberIdentity identity)
     {
-        (Source, _image, _identity) = (source, image, identity);
+        Source = source;
+        _image = image;
+        _identity = identity;
     }
 
     /// <summary>The snapshot to restore.</summary>

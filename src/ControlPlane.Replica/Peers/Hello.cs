@@ -45,8 +45,9 @@ internal sealed record Hello(
         var version = reader.ReadInt32();
         var cluster = Pack.ReadBytes(ref reader);
         if (cluster.Length != 16) throw new InvalidDataException($"a cluster id has 16 bytes, not {cluster.Length}");
-        var (from, to, kind) = (
-            new ReplicaId(reader.ReadUInt64()), new ReplicaId(reader.ReadUInt64()), (ConnectionKind)reader.ReadInt32());
+        var from = new ReplicaId(reader.ReadUInt64());
+        var to = new ReplicaId(reader.ReadUInt64());
+        var kind = (ConnectionKind)reader.ReadInt32();
         var caller = isOld
             ? new PeerInfo("", 0, 0)
             : new PeerInfo(Pack.ReadString(ref reader), reader.ReadUInt64(), reader.ReadInt32());

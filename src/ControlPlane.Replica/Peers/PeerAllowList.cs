@@ -20,7 +20,11 @@ internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, P
     /// The latest configuration in the log. A member that just started does not yet know whether it is committed.
     /// </param>
     /// <param name="committed">The latest committed configuration.</param>
-    public void Update(Configuration newest, Configuration committed) => (_newest, _committed) = (newest, committed);
+    public void Update(Configuration newest, Configuration committed)
+    {
+        _newest = newest;
+        _committed = committed;
+    }
 
     /// <summary>
     /// Accepts or rejects a handshake. May write to disk, because a new peer's disk ID is persisted before it is

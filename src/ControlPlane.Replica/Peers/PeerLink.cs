@@ -46,8 +46,13 @@ internal sealed class PeerLink : IAsyncDisposable
         PeerConnector connector, ReplicaId peer, string address, TimeProvider time, ILogger logger, Action lost,
         Action<RejectedException> rejected)
     {
-        (_connector, _peer, Address, _time, _logger, _lost, _rejected) =
-            (connector, peer, address, time, logger, lost, rejected);
+        _connector = connector;
+        _peer = peer;
+        Address = address;
+        _time = time;
+        _logger = logger;
+        _lost = lost;
+        _rejected = rejected;
         _running = Task.Run(RunAsync);
     }
 
@@ -93,7 +98,8 @@ internal sealed class PeerLink : IAsyncDisposable
                     _logger.LogInformation("peer {Peer} at {Address}: connected", _peer, Address);
                 }
 
-                (backOff, lastProblem) = (BackOffBase, "");
+                backOff = BackOffBase;
+                lastProblem = "";
                 _isConnected = true;
                 _firstAttempt.TrySetResult();
                 await SendAsync(stream);

@@ -23,7 +23,9 @@ internal sealed class PeerListener : IAsyncDisposable
     public PeerListener(
         PeerConnector connector, string address, ILogger logger, Func<Stream, Hello, CancellationToken, Task> serve)
     {
-        (_connector, _logger, _serve) = (connector, logger, serve);
+        _connector = connector;
+        _logger = logger;
+        _serve = serve;
         var (host, port) = PeerAddress.SplitAddress(address);
         _listener = new TcpListener(Resolve(host), port);
         try

@@ -252,7 +252,8 @@ internal static class SnapshotCodec
         }
 
         Pack.ExpectFields(version, fieldCount, version switch { 1 => 6, 2 => 9, _ => 10 });
-        var (revision, floor) = (new Revision(reader.ReadInt64()), new Revision(reader.ReadInt64()));
+        var revision = new Revision(reader.ReadInt64());
+        var floor = new Revision(reader.ReadInt64());
         var renewals = version == 1 ? 0 : reader.ReadInt64();
         var leases = version switch
         {

@@ -91,11 +91,13 @@ internal static class PreferenceScoring
             }
         }
 
-        var (least, most) = (long.MaxValue, 0L);
+        var least = long.MaxValue;
+        var most = 0L;
         for (var row = 0; row < part.Length; row++)
         {
             if (!RowBits.Has(rows, row) || part[row] == Outside) continue;
-            (least, most) = (Math.Min(least, part[row]), Math.Max(most, part[row]));
+            least = Math.Min(least, part[row]);
+            most = Math.Max(most, part[row]);
         }
 
         for (var row = 0; row < part.Length; row++)
@@ -117,11 +119,13 @@ internal static class PreferenceScoring
 
     private static (long Least, long Most) RangeOf(ReadOnlySpan<long> part, ReadOnlySpan<byte> rows)
     {
-        var (least, most) = (long.MaxValue, long.MinValue);
+        var least = long.MaxValue;
+        var most = long.MinValue;
         for (var row = 0; row < part.Length; row++)
         {
             if (!RowBits.Has(rows, row)) continue;
-            (least, most) = (Math.Min(least, part[row]), Math.Max(most, part[row]));
+            least = Math.Min(least, part[row]);
+            most = Math.Max(most, part[row]);
         }
 
         return (least, most);

@@ -23,7 +23,9 @@ internal sealed class AmountColumn
     /// </param>
     public AmountColumn(int length, bool isScaled)
     {
-        (Exact, Coarse, _isScaled) = (new long[length], new int[length], isScaled);
+        Exact = new long[length];
+        Coarse = new int[length];
+        _isScaled = isScaled;
         Scale(0);
     }
 
@@ -57,10 +59,12 @@ internal sealed class AmountColumn
     public void Grow(int length, long amount)
     {
         var from = Exact.Length;
-        var (exact, rounded) = (Exact, Coarse);
+        var exact = Exact;
+        var rounded = Coarse;
         Array.Resize(ref exact, length);
         Array.Resize(ref rounded, length);
-        (Exact, Coarse) = (exact, rounded);
+        Exact = exact;
+        Coarse = rounded;
         for (var row = from; row < length; row++) Set(row, amount);
     }
 

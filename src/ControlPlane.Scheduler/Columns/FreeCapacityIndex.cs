@@ -24,7 +24,8 @@ internal sealed class FreeCapacityIndex(AmountColumn column, int wordCount)
     /// <summary>Updates the index for a row's current free amount.</summary>
     public void Update(int row)
     {
-        var (before, now) = (_heights[row], LevelOf(column.Coarse[row]) + 1);
+        var before = _heights[row];
+        var now = LevelOf(column.Coarse[row]) + 1;
         _heights[row] = (byte)now;
         var end = Math.Max(before, now) * wordCount;
         for (var at = (Math.Min(before, now) * wordCount) + (row >> 6); at < end; at += wordCount)

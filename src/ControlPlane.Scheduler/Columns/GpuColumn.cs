@@ -27,7 +27,8 @@ internal sealed class GpuColumn
     /// <param name="amount">The pod's request.</param>
     public static long UsableOf(ReadOnlySpan<int> idleOf, long amount)
     {
-        var (most, wholeCount) = (0, 0);
+        var most = 0;
+        var wholeCount = 0;
         foreach (var idle in idleOf)
         {
             most = Math.Max(most, idle);
@@ -52,7 +53,8 @@ internal sealed class GpuColumn
     /// <summary>Changes a node's GPU count, keeping existing allocations.</summary>
     public void Resize(int row, long from, long to)
     {
-        var (before, after) = (CountOf(from), CountOf(to));
+        var before = CountOf(from);
+        var after = CountOf(to);
         if (before != after) Version++;
         EnsureLength(row, after);
         for (var gpu = before; gpu < after; gpu++) _idle[row][gpu] += Whole;

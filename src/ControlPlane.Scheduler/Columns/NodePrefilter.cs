@@ -30,7 +30,8 @@ internal sealed class NodePrefilter(NodeTable table)
         var memory = _memory!.RowsWith(NodeTable.AmountOf(requests, NodeTable.MemoryResource));
         var left = _left.AsSpan(0, (table.RowCount + 63) / 64);
         eligible[..((table.RowCount + 7) / 8)].CopyTo(MemoryMarshal.AsBytes(left));
-        var (duplicates, found) = (_duplicates, 0);
+        var duplicates = _duplicates;
+        var found = 0;
         for (var word = 0; word < left.Length; word++)
         {
             var open = left[word] & cpu[word] & memory[word];
@@ -50,7 +51,9 @@ internal sealed class NodePrefilter(NodeTable table)
         var count = 0;
         for (var word = 0; word < left.Length; word++)
         {
-            var (open, at, first) = (left[word], count, word * 64);
+            var open = left[word];
+            var at = count;
+            var first = word * 64;
             count += BitOperations.PopCount(open);
 
             // Always write four entries; the next word overwrites any excess. A variable trip count would cost a branch
@@ -78,7 +81,9 @@ internal sealed class NodePrefilter(NodeTable table)
             var wordCount = (table.RowCount / 56) + 1;
             _cpu = new(table.FreeColumn(NodeTable.CpuResource), wordCount);
             _memory = new(table.FreeColumn(NodeTable.MemoryResource), wordCount);
-            (_duplicates, _left, _changesSeen) = (new ulong[wordCount], new ulong[wordCount], -1);
+            _duplicates = new ulong[wordCount];
+            _left = new ulong[wordCount];
+            _changesSeen = -1;
         }
 
         var duplicates = MemoryMarshal.AsBytes(_duplicates.AsSpan());

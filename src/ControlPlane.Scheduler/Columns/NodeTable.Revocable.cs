@@ -26,7 +26,8 @@ public sealed partial class NodeTable
     {
         if (_revocableCpu < 0)
         {
-            (_revocableCpu, _revocableMemory) = (ResourceId("revocable cpu"), ResourceId("revocable memory"));
+            _revocableCpu = ResourceId("revocable cpu");
+            _revocableMemory = ResourceId("revocable memory");
         }
 
         return resource == CpuResource ? _revocableCpu : resource == MemoryResource ? _revocableMemory : resource;
@@ -59,7 +60,8 @@ public sealed partial class NodeTable
 
     private void SetRevocable(int row, int regular, long? lent)
     {
-        var (resource, amount) = (RevocableOf(regular), Math.Max(0, (lent + FreeOf(row, regular)) ?? 0));
+        var resource = RevocableOf(regular);
+        var amount = Math.Max(0, (lent + FreeOf(row, regular)) ?? 0);
         var change = amount - _allocatable[resource][row];
         if (change == 0) return;
         Touch(row);

@@ -17,7 +17,11 @@ public sealed class Topology
     private int _attributesSeen = -1;
     private (int FactsVersion, bool IsTrue) _byNode = (-1, false);
 
-    internal Topology(NodeTable table, string label) => (_table, Label) = (table, label);
+    internal Topology(NodeTable table, string label)
+    {
+        _table = table;
+        Label = label;
+    }
 
     public string Label { get; }
 

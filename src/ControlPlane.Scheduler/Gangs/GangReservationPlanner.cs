@@ -59,7 +59,8 @@ public static class GangReservationPlanner
         int BestRowFor(PodClass wanted)
         {
             var open = wanted.FeasibleRows(table);
-            var (best, least) = (BestFit.None, double.PositiveInfinity);
+            var best = BestFit.None;
+            var least = double.PositiveInfinity;
             for (var row = 0; row < table.RowCount && least > 0; row++)
             {
                 if (!RowBits.Has(open, row) || ShortfallOf(wanted, row) is not { } shortfall || shortfall >= least)
@@ -67,7 +68,8 @@ public static class GangReservationPlanner
                     continue;
                 }
 
-                (best, least) = (row, shortfall);
+                best = row;
+                least = shortfall;
             }
 
             return best;

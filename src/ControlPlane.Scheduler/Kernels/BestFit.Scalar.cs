@@ -14,7 +14,11 @@ internal static class BestFitScalar
         {
             if ((eligible[row >> 3] >> (row & 7) & 1) == 0 || !demand.Fits(row)) continue;
             var score = isSpreading ? ~demand.FreeOf(row) : demand.FreeOf(row);
-            if (score < bestScore) (best, bestScore) = (row, score);
+            if (score < bestScore)
+            {
+                best = row;
+                bestScore = score;
+            }
         }
 
         return best;
@@ -24,11 +28,17 @@ internal static class BestFitScalar
     [MethodImpl(MethodImplOptions.NoInlining)]
     public static int Choose(Demand demand, ReadOnlySpan<int> rows, bool isSpreading)
     {
-        var (best, bestScore, flip) = (BestFit.None, int.MaxValue, isSpreading ? -1 : 0);
+        var best = BestFit.None;
+        var bestScore = int.MaxValue;
+        var flip = isSpreading ? -1 : 0;
         foreach (var row in rows)
         {
             var score = demand.FreeOf(row) ^ flip;
-            if (score < bestScore && demand.Fits(row)) (best, bestScore) = (row, score);
+            if (score < bestScore && demand.Fits(row))
+            {
+                best = row;
+                bestScore = score;
+            }
         }
 
         return best;

@@ -25,7 +25,8 @@ internal static class BestFitVector
             1, 1 << 1, 1 << 2, 1 << 3, 1 << 4, 1 << 5, 1 << 6, 1 << 7,
             1 << 8, 1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14, 1 << 15);
         var flip = Vector512.Create(isSpreading ? -1 : 0);
-        var (bestScores, bestBlocks) = (Vector512.Create(int.MaxValue), Vector512<int>.Zero);
+        var bestScores = Vector512.Create(int.MaxValue);
+        var bestBlocks = Vector512<int>.Zero;
         for (var row = from; row < rowCount; row += Vector512<int>.Count)
         {
             int mask = MemoryMarshal.Read<ushort>(eligible[(row >> 3)..]);
@@ -62,7 +63,8 @@ internal static class BestFitVector
         var request = demand.CoarseRequest;
         var bits = Vector256.Create(1, 1 << 1, 1 << 2, 1 << 3, 1 << 4, 1 << 5, 1 << 6, 1 << 7);
         var flip = Vector256.Create(isSpreading ? -1 : 0);
-        var (bestScores, bestBlocks) = (Vector256.Create(int.MaxValue), Vector256<int>.Zero);
+        var bestScores = Vector256.Create(int.MaxValue);
+        var bestBlocks = Vector256<int>.Zero;
         for (var row = from; row < rowCount; row += Vector256<int>.Count)
         {
             int mask = eligible[row >> 3];

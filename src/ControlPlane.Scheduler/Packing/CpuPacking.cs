@@ -122,7 +122,11 @@ internal sealed class CpuPacking
                 // The remaining score terms cannot make this row better.
                 if (GrowthOf(row) >= bestScore) continue;
                 var score = ScoreOf(pod, state, demand, row);
-                if (score < bestScore) (best, bestScore) = (row, score);
+                if (score < bestScore)
+                {
+                    best = row;
+                    bestScore = score;
+                }
             }
         }
 
@@ -133,9 +137,13 @@ internal sealed class CpuPacking
     [MethodImpl(MethodImplOptions.NoInlining)]
     public int Choose(PodShape pod, CpuPackingState state, in Demand demand, ReadOnlySpan<int> rows)
     {
-        var (best, bestScore) = (BestFit.None, long.MaxValue);
+        var best = BestFit.None;
+        var bestScore = long.MaxValue;
         if (_movesOf != pod) ComputeMoves(pod);
-        var (cells, tables, moves, values) = (_cellOf, _tableOf, _moves, _values);
+        var cells = _cellOf;
+        var tables = _tableOf;
+        var moves = _moves;
+        var values = _values;
         var asked = demand;
         foreach (var row in rows)
         {
@@ -143,7 +151,11 @@ internal sealed class CpuPacking
             var after = cells[row] - moves[tables[row]];
             if (after < 0 || Growth(values[after], values[cells[row]]) + asked.FreeOf(row) >= bestScore) continue;
             var score = demand.Fits(row) ? ScoreOf(pod, state, demand, row) : long.MaxValue;
-            if (score < bestScore) (best, bestScore) = (row, score);
+            if (score < bestScore)
+            {
+                best = row;
+                bestScore = score;
+            }
         }
 
         return best;
@@ -200,8 +212,11 @@ internal sealed class CpuPacking
     {
         if (_nodesSeen == (_table.AttributesVersion, _table.CapacityVersion)) return;
         _nodesSeen = (_table.AttributesVersion, _table.CapacityVersion);
-        var (sizes, tables, tableOf) = (new List<(int, int)>(), new List<FillTable>(), new byte[_table.RowCount]);
-        (_capacity, _largest) = ((0, 0), (0, 0));
+        var sizes = new List<(int, int)>();
+        var tables = new List<FillTable>();
+        var tableOf = new byte[_table.RowCount];
+        _capacity = (0, 0);
+        _largest = (0, 0);
         for (var row = 0; row < tableOf.Length; row++)
         {
             var cpuMilli = PodShape.Bounded(_table.AllocatableOf(row, NodeTable.CpuResource));
@@ -224,9 +239,11 @@ internal sealed class CpuPacking
         }
 
         var newTables = tables.Except(_tables).ToList();
-        (_nodeSizes, _tables) = (sizes, tables);
+        _nodeSizes = sizes;
+        _tables = tables;
         // Table indexes may have changed.
-        (_movesOf, _changesSeen) = (null, -1);
+        _movesOf = null;
+        _changesSeen = -1;
         _cellOf = new int[tableOf.Length];
         if (IsReady) Learn(newTables);
         else CopyValues();
@@ -263,7 +280,8 @@ internal sealed class CpuPacking
     /// <summary>Returns the scarcity of CPU relative to memory, from 0 to 1.</summary>
     private double CpuWeight()
     {
-        var (cpuFree, memoryFree) = (1.0, 1.0);
+        var cpuFree = 1.0;
+        var memoryFree = 1.0;
         for (var row = 0; row < _tableOf.Length; row++)
         {
             if (_tableOf[row] == NoTable) continue;
@@ -271,7 +289,8 @@ internal sealed class CpuPacking
             memoryFree += Math.Max(0, _table.FreeOf(row, NodeTable.MemoryResource) >> 20);
         }
 
-        var (cpu, memory) = (_requested.Cpu / cpuFree, _requested.Memory / memoryFree);
+        var cpu = _requested.Cpu / cpuFree;
+        var memory = _requested.Memory / memoryFree;
         return cpu + memory > 0 ? cpu / (cpu + memory) : 0.5;
     }
 

@@ -59,7 +59,8 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
         {
             for (var memoryFree = 0; memoryFree <= Cells; memoryFree++)
             {
-                var (weights, sum) = (0.0, 0.0);
+                var weights = 0.0;
+                var sum = 0.0;
                 foreach (var (cpu, memory, group, count) in _pods)
                 {
                     if (cpu > cpuFree + 1e-9 || memory > memoryFree + 1e-9) continue;
@@ -98,8 +99,10 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
     /// <summary>Interpolates bilinearly between cells.</summary>
     private double LeftAt(double cpu, double memory)
     {
-        var (row, column) = ((int)cpu, (int)memory);
-        (cpu, memory) = (cpu - row, memory - column);
+        var row = (int)cpu;
+        var column = (int)memory;
+        cpu -= row;
+        memory -= column;
         var at = (row * (Cells + 2)) + column;
         return (((_left[at] * (1 - memory)) + (_left[at + 1] * memory)) * (1 - cpu))
             + (((_left[at + Cells + 2] * (1 - memory)) + (_left[at + Cells + 3] * memory)) * cpu);
@@ -108,7 +111,8 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
     private static double[] DecayOf(int length)
     {
         // (1 − x/n)^n approximates e^(−x).
-        var (values, factor) = (new double[length], 1 - ((double)Selectivity / length));
+        var values = new double[length];
+        var factor = 1 - ((double)Selectivity / length);
         values[0] = 1;
         for (var index = 1; index < length; index++) values[index] = values[index - 1] * factor;
         return values;

@@ -111,13 +111,15 @@ internal sealed class GpuPacking(NodeTable table)
 
     private int Cheapest(PodShape pod, RowCosts costs, ReadOnlySpan<byte> open, uint avoided, ulong scarce)
     {
-        var (best, least) = (-1, RowCosts.None);
+        var best = -1;
+        var least = RowCosts.None;
         for (var index = 0; index < costs.Cost.Length; index++)
         {
             if (costs.Cost[index] >= least || !RowBits.Has(open, _rows[index].Row)) continue;
             if ((_rows[index].Model & avoided) != 0) continue;
             if (scarce != 0 && _protected.IsProtected(index, pod, scarce)) continue;
-            (best, least) = (index, costs.Cost[index]);
+            best = index;
+            least = costs.Cost[index];
         }
 
         return best;
@@ -129,7 +131,8 @@ internal sealed class GpuPacking(NodeTable table)
         _nodesSeen = (table.AttributesVersion, table.Gpus.Version);
         var models = new Dictionary<string, int>(StringComparer.Ordinal);
         var rows = new List<GpuRow>();
-        (_gpusMax, _cpuMilliMax) = (0, 0);
+        _gpusMax = 0;
+        _cpuMilliMax = 0;
         _rowBits = new byte[BestFit.Padded(table.RowCount) / 8];
         for (var row = 0; row < table.RowCount; row++)
         {
@@ -219,7 +222,8 @@ internal sealed class GpuPacking(NodeTable table)
     private void LearnStranded(Func<PodShape, double> worthOf)
     {
         _stranded = new(_gpusMax, _cpuMilliMax);
-        var (cpuRequested, gpuRequested) = (0.0, 0.0);
+        var cpuRequested = 0.0;
+        var gpuRequested = 0.0;
         foreach (var shape in _shapes)
         {
             cpuRequested += shape.SeenCount * shape.CpuMilli;
@@ -228,7 +232,8 @@ internal sealed class GpuPacking(NodeTable table)
             else _stranded.AddCpuPods(shape.SeenCount, shape.CpuMilli);
         }
 
-        var (cpuFree, gpuFree) = (0.0, 0.0);
+        var cpuFree = 0.0;
+        var gpuFree = 0.0;
         foreach (var (row, _, _) in _rows)
         {
             cpuFree += table.FreeOf(row, NodeTable.CpuResource);
@@ -293,7 +298,8 @@ internal sealed class GpuPacking(NodeTable table)
 
         cpuMilli -= pod.CpuMilli;
         memoryMib -= pod.MemoryMib;
-        var (best, chosen) = (float.PositiveInfinity, -1);
+        var best = float.PositiveInfinity;
+        var chosen = -1;
         if (pod.IsFractional)
         {
             for (var gpu = 0; gpu < idle.Length; gpu++)
@@ -303,7 +309,11 @@ internal sealed class GpuPacking(NodeTable table)
                 idle[gpu] -= pod.GpuMilli;
                 var value = ValueOf(cpuMilli, memoryMib, row.Model, idle);
                 idle[gpu] += pod.GpuMilli;
-                if (value < best) (best, chosen) = (value, gpu);
+                if (value < best)
+                {
+                    best = value;
+                    chosen = gpu;
+                }
             }
         }
         else

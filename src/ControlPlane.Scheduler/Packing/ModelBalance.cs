@@ -106,7 +106,8 @@ internal sealed class ModelBalance
     // Moves demand of one model set from its most loaded model to its least loaded.
     private bool Equalize(uint set, double[] part)
     {
-        var (high, low) = (-1, -1);
+        var high = -1;
+        var low = -1;
         for (var model = 0; model < ModelsMax; model++)
         {
             if (part[model] > 0 && (high < 0 || _load[model] > _load[high])) high = model;

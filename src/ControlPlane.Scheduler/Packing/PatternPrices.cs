@@ -100,12 +100,14 @@ internal static class PatternPrices
     {
         var count = amount.Length;
         var change = new double[count];
-        var (leaving, step) = (-1, double.PositiveInfinity);
+        var leaving = -1;
+        var step = double.PositiveInfinity;
         for (var row = 0; row < count; row++)
         {
             for (var column = 0; column < count; column++) change[row] += inverse[row, column] * pattern[column];
             if (change[row] <= Negligible || amount[row] / change[row] >= step) continue;
-            (leaving, step) = (row, amount[row] / change[row]);
+            leaving = row;
+            step = amount[row] / change[row];
         }
 
         Invariant.That(leaving >= 0);

@@ -56,7 +56,8 @@ internal sealed class PodMix
         for (var at = 0; at < _cpuMilli.Length; at += 16)
         {
             var part = Vector512.Create(_partMilli.AsSpan(at));
-            var (tooSmall, enoughCount) = (Vector512<int>.Zero, Vector512<int>.Zero);
+            var tooSmall = Vector512<int>.Zero;
+            var enoughCount = Vector512<int>.Zero;
             foreach (var gpu in idle)
             {
                 if (gpu == 0) continue;

@@ -47,7 +47,8 @@ internal sealed class StrandedGpus
         {
             for (var cells = 0; cells < Width; cells++)
             {
-                var (probability, sum) = (0.0, 0.0);
+                var probability = 0.0;
+                var sum = 0.0;
                 for (var used = 0; used <= Math.Min(cells, CellCount); used++)
                 {
                     probability += _closing[used];
@@ -67,8 +68,10 @@ internal sealed class StrandedGpus
     {
         var cells = Math.Min(CellCount, (float)(freeCpuMilli / _cellMilli));
         gpus = Math.Min(gpus, _gpusMax);
-        var (cell, gpu) = ((int)cells, (int)gpus);
-        var (cellRest, gpuRest) = (cells - cell, gpus - gpu);
+        var cell = (int)cells;
+        var gpu = (int)gpus;
+        var cellRest = cells - cell;
+        var gpuRest = gpus - gpu;
         var at = (gpu * Width) + cell;
         return (Between(at) * (1 - gpuRest)) + (Between(at + Width) * gpuRest);
 

@@ -19,7 +19,8 @@ public static class PeakPredictor
     /// <returns>The predicted peak, which exceeds the requests if the pods do.</returns>
     public static long Predict(IEnumerable<PodHistory> pods)
     {
-        var (sums, isMeasured) = (new long[WindowPeriods], new bool[WindowPeriods]);
+        var sums = new long[WindowPeriods];
+        var isMeasured = new bool[WindowPeriods];
         long lent = 0;
         foreach (var (request, usage, mayLend) in pods)
         {

@@ -34,7 +34,9 @@ public sealed class Coverage<T>
         QueueTree tree, QueueNode queue, double share, IEnumerable<(T Pod, PodClass Class, int Priority)> ordered,
         IEnumerable<(int Resource, double Share)>? caps = null)
     {
-        (_table, _queue, _shares) = (tree.Table, queue, new double[tree.Table.ResourceCount]);
+        _table = tree.Table;
+        _queue = queue;
+        _shares = new double[tree.Table.ResourceCount];
         Array.Fill(_shares, share + Rounding);
         foreach (var (resource, cap) in caps ?? []) _shares[resource] = cap + Rounding;
         _all = new double[_table.ResourceCount];

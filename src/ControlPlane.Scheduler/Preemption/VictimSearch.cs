@@ -33,14 +33,16 @@ public static class VictimSearch
         PreemptionCache cache, out int evaluatedCount)
     {
         var shortfall = new Shortfall(tree, preemptor);
-        var (rows, rowCount) = (preemptor.Class.FeasibleRows(tree.Table), tree.Table.RowCount);
+        var rows = preemptor.Class.FeasibleRows(tree.Table);
+        var rowCount = tree.Table.RowCount;
         // Bypass the cache under a queue limit, since a placement anywhere changes the shortfall on every node.
         var losses = shortfall.IsLimited ? new(rowCount) : cache.Of(preemptor, rowCount);
         var holders = new List<(Loss Loss, VictimCandidate<T> Holder)>();
         evaluatedCount = 0;
         while (true)
         {
-            var (best, least) = (-1, RowLosses.Infeasible);
+            var best = -1;
+            var least = RowLosses.Infeasible;
             for (var row = 0; row < rowCount; row++)
             {
                 if (!RowBits.Has(rows, row)) continue;
@@ -50,7 +52,11 @@ public static class VictimSearch
                     evaluatedCount++;
                 }
 
-                if (losses.Least[row] < least) (best, least) = (row, losses.Least[row]);
+                if (losses.Least[row] < least)
+                {
+                    best = row;
+                    least = losses.Least[row];
+                }
             }
 
             if (best < 0) return null;

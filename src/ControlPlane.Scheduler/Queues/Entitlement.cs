@@ -151,7 +151,8 @@ public sealed class Entitlement
 
         public double TimeToFill()
         {
-            var (use, growth) = (Sum(leaf => leaf.Part), Sum(leaf => leaf.Speed));
+            var use = Sum(leaf => leaf.Part);
+            var growth = Sum(leaf => leaf.Speed);
             var time = double.PositiveInfinity;
             for (var i = 0; i < parts.Length; i++)
             {

@@ -18,7 +18,7 @@ namespace ControlPlane.Scheduler.Queues;
 public sealed class QueueTree
 {
     private readonly NodeTable _table;
-    private readonly QueueNode _root = new(new(""));
+    private readonly QueueNode _root = new(new QueueSettings(""));
     private readonly Dictionary<string, QueueNode> _leaves = new(StringComparer.Ordinal);
     private readonly List<QueueNode> _nodes = [];
     private readonly List<QueueNode> _guaranteed = [];
@@ -174,7 +174,8 @@ public sealed class QueueTree
     {
         for (var node = queue; node is not null; node = node.Parent)
         {
-            var (isRequested, fits) = (false, true);
+            var isRequested = false;
+            var fits = true;
             foreach (var (resource, amount) in node.Settings.Guarantee)
             {
                 if (AmountOf(requests, resource) is not (> 0 and var requested)) continue;
@@ -297,7 +298,8 @@ public sealed class QueueTree
 
     private void Recompute()
     {
-        (_isStale, _changed) = (false, null);
+        _isStale = false;
+        _changed = null;
         if (_isWanted.Length < _resources.Count) _isWanted = new bool[_resources.Count];
         Array.Clear(_isWanted);
         foreach (var leaf in _leaves.Values)
@@ -358,7 +360,8 @@ public sealed class QueueTree
 
     private double LevelOf(QueueNode node)
     {
-        var (level, whole) = (0.0, 0.0);
+        var level = 0.0;
+        var whole = 0.0;
         for (var slot = 0; slot < _resources.Count; slot++)
         {
             whole = Math.Max(whole, node.Vector[slot]);
@@ -389,7 +392,11 @@ public sealed class QueueTree
         var least = 1.0;
         foreach (var node in _guaranteed)
         {
-            if (FillOf(node, node) is var fill && fill < least) (underserved, least) = (node, fill);
+            if (FillOf(node, node) is var fill && fill < least)
+            {
+                underserved = node;
+                least = fill;
+            }
         }
 
         if (underserved is null) return null;

@@ -34,9 +34,14 @@ internal sealed class BestRows
         if (_validFor != (table.AttributesVersion, table.CapacityVersion, scan.State))
         {
             _validFor = (table.AttributesVersion, table.CapacityVersion, scan.State);
-            (_seenAt, _calledAt) = (-1, -1);
+            _seenAt = -1;
+            _calledAt = -1;
             var chunkCount = (table.RowCount + ChunkRows - 1) / ChunkRows;
-            if (_rows.Length != chunkCount) (_scores, _rows) = (new long[chunkCount], new int[chunkCount]);
+            if (_rows.Length != chunkCount)
+            {
+                _scores = new long[chunkCount];
+                _rows = new int[chunkCount];
+            }
         }
 
         // If much changed since the last call, the same is likely before the next one, so caching does not pay off.
@@ -68,7 +73,8 @@ internal sealed class BestRows
             {
                 var least = _scores[_bestChunk];
                 if (score < least || (score == least && chunk < _bestChunk)) _bestChunk = chunk;
-                (_scores[chunk], _rows[chunk]) = (score, row);
+                _scores[chunk] = score;
+                _rows[chunk] = row;
             }
             else if (row == _rows[chunk]) _rows[chunk] = Unknown;
         }

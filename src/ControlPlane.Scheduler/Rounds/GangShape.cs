@@ -20,7 +20,11 @@ public sealed class GangShape
 
     /// <summary>Creates a group that needs all of its pods.</summary>
     /// <param name="colocation">The topology constraint, or null.</param>
-    public GangShape(int podCount, ColocationRule? colocation) => (PodCount, _colocation) = (podCount, colocation);
+    public GangShape(int podCount, ColocationRule? colocation)
+    {
+        PodCount = podCount;
+        _colocation = colocation;
+    }
 
     /// <summary>Creates a group of groups.</summary>
     /// <param name="partCountMin">The number of parts required, at least 1. No more are placed.</param>
@@ -35,7 +39,8 @@ public sealed class GangShape
         }
 
         _parts = [.. numbered.OrderByDescending(part => part.Shape.PodCount)];
-        (_partCountMin, _colocation) = (partCountMin, colocation);
+        _partCountMin = partCountMin;
+        _colocation = colocation;
     }
 
     /// <summary>The total number of pods, including optional ones.</summary>

@@ -138,7 +138,8 @@ public static class Round
             if (!ReferenceEquals(wanted, alike))
             {
                 tree.Allocate(backlog.Queue, alike.Requests, alikeCount);
-                (alike, alikeCount) = (wanted, 0);
+                alike = wanted;
+                alikeCount = 0;
             }
 
             var row = chooser.Place(wanted);

@@ -52,7 +52,9 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
     {
         var admitted = wanted.AdmittedIn(table);
         var dimensions = wanted.Dimensions;
-        var (free, coarseFree, isExact) = (wanted.Columns, wanted.CoarseColumns, true);
+        var free = wanted.Columns;
+        var coarseFree = wanted.CoarseColumns;
+        var isExact = true;
         Span<long> request = stackalloc long[dimensions.Length];
         Span<int> coarseRequest = stackalloc int[dimensions.Length];
         for (var dimension = 0; dimension < dimensions.Length; dimension++)
@@ -61,10 +63,12 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             var column = table.FreeColumn(resource);
             if (free[dimension] != column.Exact)
             {
-                (free[dimension], coarseFree[dimension]) = (column.Exact, column.Coarse);
+                free[dimension] = column.Exact;
+                coarseFree[dimension] = column.Coarse;
             }
 
-            (request[dimension], coarseRequest[dimension]) = (amount, column.CoarseOf(amount));
+            request[dimension] = amount;
+            coarseRequest[dimension] = column.CoarseOf(amount);
             isExact &= column.IsExactlyRepresentable(amount);
         }
 

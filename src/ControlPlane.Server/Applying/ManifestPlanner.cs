@@ -134,7 +134,8 @@ internal static class ManifestPlanner
 
                 var claim = admitted.ToDocument();
                 var uid = $"{pod.Uid}/{name}";
-                (claim.Metadata()["name"], claim.Metadata()["uid"]) = (name, uid);
+                claim.Metadata()["name"] = name;
+                claim.Metadata()["uid"] = uid;
                 claim.Metadata()["ownerReferences"] =
                     new JsonArray(new JsonObject { ["kind"] = "Pod", ["uid"] = pod.Uid, ["controller"] = true });
                 existing.Add(new(resource, pod.Namespace, name, uid, 1, Encoding.UTF8.GetBytes(claim.ToJsonString())));
@@ -156,7 +157,8 @@ internal static class ManifestPlanner
             var document = admitted.ToDocument();
             var name = pod.Metadata().Text("name");
             var uid = $"{workload.Resource.Kind}/{workload.Namespace}/{workload.Name}/{name}";
-            (document.Metadata()["name"], document.Metadata()["uid"]) = (name, uid);
+            document.Metadata()["name"] = name;
+            document.Metadata()["uid"] = uid;
             if (pod.Object("spec", "affinity") is { } affinity) document["spec"]!["affinity"] = affinity.DeepClone();
             if (pod.At("spec", "volumes") is { } volumes) document["spec"]!["volumes"] = volumes.DeepClone();
             return new ResourceObject(Pod.Resource, workload.Namespace, name, uid, 1,

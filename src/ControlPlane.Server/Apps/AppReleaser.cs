@@ -108,7 +108,9 @@ internal sealed record AppReleaser(
         var lease = Store.NewObject("coordination.k8s.io/v1", "Lease", key.Name);
         lease.Metadata().ObjectOrNew("labels")[ReleaseLock.Label] = "true";
         lease.ObjectOrNew("spec")["holderIdentity"] = User;
-        var (time, seen, since) = (TimeProvider.System, 0L, 0L);
+        var time = TimeProvider.System;
+        var seen = 0L;
+        var since = 0L;
         return await Poll.UntilAsync(AttemptAsync, held => held != null, TimeSpan.FromSeconds(1), Timeout, time, stop)
             ?? throw new CommandException($"another release of {Store.Name} is still running; try again later, "
                 + $"or delete lease/{key.Name} if none is");
@@ -121,7 +123,12 @@ internal sealed record AppReleaser(
                 if (other is null) return new(Store.Client, await Store.CreateAsync(Lease.Resource, lease, stop));
                 var holder = PrintableText.Of(other.ToDocument().Text("spec", "holderIdentity"));
                 if (seen == 0) Error.WriteLine($"waiting for a release by {holder}");
-                if (seen != other.ResourceVersion) (seen, since) = (other.ResourceVersion, time.GetTimestamp());
+                if (seen != other.ResourceVersion)
+                {
+                    seen = other.ResourceVersion;
+                    since = time.GetTimestamp();
+                }
+
                 if (time.GetElapsedTime(since) < ReleaseLock.Duration) return null;
                 await new ReleaseLock(Store.Client, other).RecoverAsync(stop);
             }
@@ -156,7 +163,8 @@ internal sealed record AppReleaser(
         if (same is not null) return same.Name;
         var suffix = RandomNumberGenerator.GetHexString(8, lowercase: true);
         var secret = Store.NewObject("v1", "Secret", AppVersion.SnapshotPrefix(Store.Name) + suffix);
-        (secret["immutable"], secret["data"]) = (true, config.DeepClone());
+        secret["immutable"] = true;
+        secret["data"] = config.DeepClone();
         return (await Store.CreateAsync(Secret.Resource, secret, stop)).Name;
     }
 

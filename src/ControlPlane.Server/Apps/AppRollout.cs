@@ -88,7 +88,9 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
     public async Task<List<string>> PrepareCommitAsync(bool changesConfig, CancellationToken stop)
     {
         await held.RenewAsync(stop);
-        var (ingress, obsolete, deleted) = (Store.KeyOf(IngressView.Resource), Obsolete, new List<string>());
+        var ingress = Store.KeyOf(IngressView.Resource);
+        var obsolete = Obsolete;
+        var deleted = new List<string>();
         if (App.HasWeb) await Store.WriteAsync(ingress, WithNewHosts, stop);
         if (obsolete.Contains(KeyOf(Procfile.Web))) obsolete.InsertRange(0, [ingress, Store.KeyOf(Service.Resource)]);
         foreach (var key in obsolete)

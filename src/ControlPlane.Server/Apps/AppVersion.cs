@@ -106,7 +106,8 @@ internal sealed partial record AppVersion(
         var idle = this with { Processes = new Dictionary<string, string> { [process] = $"sleep {seconds}" } };
         var pod = NewTemplate(process);
         idle.SetVersion(pod, process);
-        (pod["apiVersion"], pod["kind"]) = ("v1", "Pod");
+        pod["apiVersion"] = "v1";
+        pod["kind"] = "Pod";
         pod.Metadata()["generateName"] = $"{NameOf(process)}-";
         pod.Metadata().ObjectOrNew("labels").Remove(ProcessLabel);
         pod["spec"]!["restartPolicy"] = "Never";
@@ -267,7 +268,8 @@ internal sealed partial record AppVersion(
     {
         if (UserId is null && IsAdopted) return;
         var security = pod.ObjectOrNew("securityContext");
-        (security["runAsUser"], security["runAsNonRoot"]) = (UserId, UserId > 0);
+        security["runAsUser"] = UserId;
+        security["runAsNonRoot"] = UserId > 0;
         var restricted = JsonNode.Parse("""{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}""");
         if (UserId > 0)
         {
@@ -295,7 +297,8 @@ internal sealed partial record AppVersion(
 
         if (HasChanged("health"))
         {
-            var (path, action) = (settings.TextOrNull("health"), new JsonObject { ["port"] = PortName });
+            var path = settings.TextOrNull("health");
+            var action = new JsonObject { ["port"] = PortName };
             if (path is not null) action["path"] = path;
             container["readinessProbe"] =
                 new JsonObject { [path is null ? "tcpSocket" : "httpGet"] = action, ["periodSeconds"] = 1 };

@@ -39,8 +39,10 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     public async Task WaitAsync(string process, ResourceObject workload, CancellationToken stop)
     {
         var started = TimeProvider.System.GetTimestamp();
-        var (client, timeout) = (releaser.Store.Client, releaser.Timeout);
-        var (isJob, shown) = (process == Procfile.Release, "");
+        var client = releaser.Store.Client;
+        var timeout = releaser.Timeout;
+        var isJob = process == Procfile.Release;
+        var shown = "";
         var query = new ListQuery(
             app.Namespace, $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}");
         await Poll.UntilAsync(IsDoneAsync, PollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
@@ -96,7 +98,8 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     private (bool IsDone, string? Failure) StateOf(ResourceObject current, string process)
     {
         var deployment = current.As<Deployment>();
-        var (status, wanted) = (deployment.Status, deployment.Replicas);
+        var status = deployment.Status;
+        var wanted = deployment.Replicas;
         if (!HasOwnVersion(current.ToDocument(), process)) return (false, "another deploy or rollback replaced it");
         if (deployment.Spec.Paused == true) return (false, "its Deployment is paused; run `kubectl rollout resume`");
         if (status.ObservedGeneration < deployment.Metadata.Generation) return (false, null);

@@ -64,7 +64,9 @@ internal static class AgeFile
     private static async Task TransformAsync(Stream input, int chunkBytes, Stream output,
         Func<byte[], ArraySegment<byte>, byte[], int> transform, CancellationToken cancellationToken)
     {
-        var (buffer, result, nonce) = (new byte[chunkBytes + 1], new byte[ChunkBytes + TagBytes], new byte[NonceBytes]);
+        var buffer = new byte[chunkBytes + 1];
+        var result = new byte[ChunkBytes + TagBytes];
+        var nonce = new byte[NonceBytes];
         for (var index = 0L; nonce[^1] == 0; index++)
         {
             var count = index == 0 ? 0 : 1;
@@ -80,7 +82,9 @@ internal static class AgeFile
 
     private static async Task<List<string>> ReadHeaderAsync(Stream input, CancellationToken cancellationToken)
     {
-        var (lines, line, next) = (new List<string>(), new StringBuilder(), new byte[1]);
+        var lines = new List<string>();
+        var line = new StringBuilder();
+        var next = new byte[1];
         for (var count = 0; count < HeaderBytesMax; count++)
         {
             await input.ReadExactlyAsync(next, cancellationToken);
@@ -104,7 +108,8 @@ internal static class AgeFile
     private static string Wrap(byte[] fileKey, byte[] recipient)
     {
         var ephemeral = AgeKeys.NewPrivate();
-        var (share, body) = (AgeKeys.PublicOf(ephemeral), new byte[FileKeyBytes + TagBytes]);
+        var share = AgeKeys.PublicOf(ephemeral);
+        var body = new byte[FileKeyBytes + TagBytes];
         using var cipher = WrappingCipher(AgeKeys.Agree(ephemeral, recipient), share, recipient);
         cipher.Encrypt(new byte[NonceBytes], fileKey, body.AsSpan(0, FileKeyBytes), body.AsSpan(FileKeyBytes));
         return $"-> X25519 {Encode(share)}\n{Encode(body)}\n";
@@ -114,7 +119,9 @@ internal static class AgeFile
     private static byte[]? Unwrap(string arguments, string encodedBody, byte[] identity)
     {
         if (arguments.Split(' ') is not ["->", "X25519", var encodedShare]) return null;
-        var (share, body, fileKey) = (Decode(encodedShare), Decode(encodedBody), new byte[FileKeyBytes]);
+        var share = Decode(encodedShare);
+        var body = Decode(encodedBody);
+        var fileKey = new byte[FileKeyBytes];
         using var cipher = WrappingCipher(AgeKeys.Agree(identity, share), share, AgeKeys.PublicOf(identity));
         try
         {

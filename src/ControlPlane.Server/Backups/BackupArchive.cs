@@ -39,7 +39,8 @@ internal static partial class BackupArchive
         var blobs = await sources.FetchBlobsAsync(stop);
         await StreamPipe.RunAsync(snapshot => sources.WriteSnapshotAsync(snapshot, stop), async snapshot =>
         {
-            var (part, index) = (new byte[PartBytes], 0);
+            var part = new byte[PartBytes];
+            var index = 0;
             while (await snapshot.ReadAtLeastAsync(part, PartBytes, throwOnEndOfStream: false, stop)
                 is > 0 and var size)
             {

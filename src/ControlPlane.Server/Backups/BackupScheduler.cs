@@ -56,13 +56,16 @@ internal sealed class BackupScheduler(BackupSettings settings, BackupSources sou
         {
             (var name, error) = await new BackupWriter(settings, sources, time, logger).WriteAsync(cluster, stop);
             status["lastSuccessTime"] = Timestamps.Format(time.GetUtcNow());
-            (status["lastName"], status["lastTarget"], _failedAt) = (name, Target, null);
+            status["lastName"] = name;
+            status["lastTarget"] = Target;
+            _failedAt = null;
         }
         catch (Exception failure)
         {
             // Whatever the storage throws must not stop the server.
             stop.ThrowIfCancellationRequested();
-            (error, _failedAt) = ($"cannot write a backup to {settings.Location}: {failure.Message}", time.GetUtcNow());
+            error = $"cannot write a backup to {settings.Location}: {failure.Message}";
+            _failedAt = time.GetUtcNow();
         }
 
         if (error is null) status.Remove("lastError");

@@ -40,7 +40,8 @@ internal sealed record BackupSettings(
     /// <summary>Returns the longest gap ahead, so that a schedule that skips weekends does not look overdue.</summary>
     public TimeSpan LongestInterval(DateTimeOffset now)
     {
-        var (slot, longest) = (NextAfter(now), Schedule.Interval ?? TimeSpan.Zero);
+        var slot = NextAfter(now);
+        var longest = Schedule.Interval ?? TimeSpan.Zero;
         for (var end = slot.AddDays(32); Schedule.Interval is null && slot < end;)
         {
             var next = NextAfter(slot);

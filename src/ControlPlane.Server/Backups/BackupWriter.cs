@@ -18,7 +18,8 @@ internal sealed class BackupWriter(BackupSettings settings, BackupSources source
     {
         var suffix = $"-{cluster.ToString()[..8]}{Extension}";
         var name = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{time.GetUtcNow():yyyyMMddTHHmmssZ}{suffix}");
-        var (sizeBytes, missingCount) = (0L, 0);
+        var sizeBytes = 0L;
+        var missingCount = 0;
         using var storage = IBackupStorage.Open(settings.Location);
         void Log(string what) =>
             logger.LogInformation("{What} backup {Name}: {Size}", what, name, ByteSize.Format(sizeBytes));

@@ -43,7 +43,8 @@ internal sealed class S3Storage : IBackupStorage
         var id = (await ExplainAsync(_client.InitiateMultipartUploadAsync(Bucket, key, stop))).UploadId;
         try
         {
-            var (part, parts) = (new byte[PartBytes], new List<PartETag>());
+            var part = new byte[PartBytes];
+            var parts = new List<PartETag>();
             while (await content.ReadAtLeastAsync(part, PartBytes, throwOnEndOfStream: false, stop) is > 0 and var size)
             {
                 var request = new UploadPartRequest

@@ -20,7 +20,8 @@ internal sealed class ServerSettings : Settings
     /// <exception cref="CommandException">A server with peers has no copy of the cluster's identity.</exception>
     public ServerSettings(Settings given) : base(given)
     {
-        (Name, DataDirectory) = (Get(ServerFlags.Name), Get(ServerFlags.Data));
+        Name = Get(ServerFlags.Name);
+        DataDirectory = Get(ServerFlags.Data);
         Etcd = EtcdSettings.Read(given);
         Oidc = ServerFlags.Oidc.Read(given);
         Backups = ReadBackups();
@@ -92,7 +93,8 @@ internal sealed class ServerSettings : Settings
 
     private void CheckMembership()
     {
-        var (members, join) = (Find(ServerFlags.InitialCluster), Find(ServerFlags.Join));
+        var members = Find(ServerFlags.InitialCluster);
+        var join = Find(ServerFlags.Join);
         var peerListen = Find(ServerFlags.PeerListen);
         if (IsNewCluster && members is null)
         {

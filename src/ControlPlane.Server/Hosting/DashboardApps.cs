@@ -31,7 +31,8 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
             var release = AppRelease.Of(configMap);
             var version = release.Version;
             return release.ObjectName != configMap.Name ? null : new(
-                configMap, new(version.Namespace, version.Name), release.Number, release.Description, release.User,
+                configMap, new AppKey(version.Namespace, version.Name), release.Number, release.Description,
+                    release.User,
                 metadata.CreationTimestamp, version.Image, version.Processes);
         }
         catch (CommandException)

@@ -21,7 +21,8 @@ internal static class EtcdEndpoint
     public static async Task<EtcdHost> StartAsync(ServerSettings settings, ApiServerHost api,
         PkiDirectory identity, ReplicaHost store, ConsoleLog log, CancellationToken cancellationToken)
     {
-        var (listen, hasTls) = (settings.Get(ServerFlags.EtcdListen), settings.Get(ServerFlags.EtcdTls));
+        var listen = settings.Get(ServerFlags.EtcdListen);
+        var hasTls = settings.Get(ServerFlags.EtcdTls);
         if (!hasTls)
         {
             var who = IPAddress.IsLoopback(listen.Address)

@@ -22,8 +22,8 @@ internal static class HeapGrowthGc
         using var timer = new PeriodicTimer(Interval);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            var (background, blocking) =
-                (GC.GetGCMemoryInfo(GCKind.Background), GC.GetGCMemoryInfo(GCKind.FullBlocking));
+            var background = GC.GetGCMemoryInfo(GCKind.Background);
+            var blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
             var last = background.Index > blocking.Index ? background : blocking;
             var heapBytes = GC.GetTotalMemory(forceFullCollection: false);
             var liveBytes = last.HeapSizeBytes - last.FragmentedBytes;

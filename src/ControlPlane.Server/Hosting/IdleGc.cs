@@ -36,7 +36,8 @@ internal static class IdleGc
 
     public static async Task RunAsync(CancellationToken cancellationToken)
     {
-        var (allocated, collected) = (0L, 0L);
+        var allocated = 0L;
+        var collected = 0L;
         using var timer = new PeriodicTimer(Interval);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {

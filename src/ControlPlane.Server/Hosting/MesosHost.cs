@@ -36,7 +36,7 @@ internal sealed class MesosHost(WebApplication app, SchedulerEndpoint endpoint, 
             : Addresses.ToClientUrl(api.Addresses[0], "127.0.0.1").Host;
         var url = Addresses.ToClientUrl(new(app.Urls.First()), host);
         endpoint.Address = $"{url.Host}:{url.Port}";
-        return new(app, endpoint, new(url, "/api/v1/scheduler"));
+        return new(app, endpoint, new Uri(url, "/api/v1/scheduler"));
     }
 
     public async ValueTask DisposeAsync()

@@ -54,7 +54,8 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                     + "its peers", settings.Name);
         }
 
-        var (peerListen, join) = (settings.Find(ServerFlags.PeerListen), settings.Find(ServerFlags.Join));
+        var peerListen = settings.Find(ServerFlags.PeerListen);
+        var join = settings.Find(ServerFlags.Join);
         try
         {
             var defaults = new ReplicaOptions

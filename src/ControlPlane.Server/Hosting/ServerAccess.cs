@@ -39,7 +39,8 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
 
     private StatusTable Servers()
     {
-        var (members, leadership) = (store.Members, store.Leadership);
+        var members = store.Members;
+        var leadership = store.Leadership;
         var newest = members.Max(member => member.MatchIndex);
         return new("Servers", $"term {leadership.Term} · this server runs version {Product.Version}",
             ["Server", "Role", "State", "Lag"],

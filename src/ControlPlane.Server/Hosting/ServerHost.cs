@@ -45,7 +45,7 @@ internal sealed class ServerHost : IAsyncDisposable
         Identity = identity;
         ServerMetrics.AddTo(api, settings, identity);
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
-        PluginHost NewPluginHost(ControllerContext context) => new(context, new(
+        PluginHost NewPluginHost(ControllerContext context) => new(context, new PluginHostOptions(
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
             path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };

@@ -14,7 +14,8 @@ internal static class ServerMetrics
 {
     public static void AddTo(ApiServerHost api, ServerSettings settings, PkiDirectory identity)
     {
-        var (page, disk) = (api.Metrics, new DriveInfo(Path.GetFullPath(settings.DataDirectory)));
+        var page = api.Metrics;
+        var disk = new DriveInfo(Path.GetFullPath(settings.DataDirectory));
         var started = (TimeProvider.System.GetUtcNow() - ServerHost.SinceProcessStart()).ToUnixTimeSeconds();
         page.Add("controlplane_build_info", "Always 1.", "version", () => [(Product.Version, 1)]);
         page.Add("controlplane_server_info", "Always 1.", "name", () => [(settings.Name, 1)]);

@@ -27,7 +27,9 @@ internal sealed class SmallHeapGc
 
     public static async Task RunAsync(CancellationToken cancellationToken)
     {
-        var (pacer, time, heapBytes) = (new SmallHeapGc(), TimeProvider.System, 0L);
+        var pacer = new SmallHeapGc();
+        var time = TimeProvider.System;
+        var heapBytes = 0L;
         var started = time.GetTimestamp();
         using var timer = new PeriodicTimer(BusyInterval);
         while (await timer.WaitForNextTickAsync(cancellationToken))
@@ -47,7 +49,8 @@ internal sealed class SmallHeapGc
     public int? DueGeneration(long heapBytes, TimeSpan now)
     {
         // The runtime collects too.
-        (_liveBytes, _survivedBytes) = (Math.Min(_liveBytes, heapBytes), Math.Min(_survivedBytes, heapBytes));
+        _liveBytes = Math.Min(_liveBytes, heapBytes);
+        _survivedBytes = Math.Min(_survivedBytes, heapBytes);
         if (heapBytes > HeapBytesMax || _liveBytes > LiveBytesMax) return null;
         var budgetBytes = Math.Max(BudgetBytesMin, _liveBytes / 3);
         if (heapBytes - _survivedBytes < budgetBytes) return null;
@@ -57,6 +60,10 @@ internal sealed class SmallHeapGc
     public void OnCollected(int generation, long heapBytes, TimeSpan start, TimeSpan end)
     {
         _survivedBytes = heapBytes;
-        if (generation == 2) (_liveBytes, _nextFullAt) = (heapBytes, end + (RunTimePerPause * (end - start)));
+        if (generation == 2)
+        {
+            _liveBytes = heapBytes;
+            _nextFullAt = end + (RunTimePerPause * (end - start));
+        }
     }
 }

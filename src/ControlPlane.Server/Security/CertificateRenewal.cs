@@ -41,7 +41,8 @@ internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider tim
 
     private void CheckClock()
     {
-        var (authority, now) = (identity.Keys.Active.Authority.Certificate, time.GetUtcNow());
+        var authority = identity.Keys.Active.Authority.Certificate;
+        var now = time.GetUtcNow();
         if (LeafPolicy.IsValidAt(authority, now)) return;
         logger.LogError(
             "the cluster's CA is valid from {Start:u} to {End:u}, but this host's time is {Now:u}, so TLS fails. "

@@ -157,7 +157,8 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
         await _revoked.PutAsync(entry, [], cancellationToken);
 
         // Entries are only added, so a server that has applied as many has this one.
-        var (count, started) = (_revoked.Names.Count, time.GetTimestamp());
+        var count = _revoked.Names.Count;
+        var started = time.GetTimestamp();
         while (true)
         {
             var pending = store.Members

@@ -108,7 +108,8 @@ internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedSto
     private async Task DeliverAsync(string server, Keyring keys, CancellationToken stopping)
     {
         if (_reports.Find(server) is not { } report || !keys.IsNewerThan(report.Text("version"))) return;
-        var (recipient, version) = (report.Text("publicKey"), report.Text("version"));
+        var recipient = report.Text("publicKey");
+        var version = report.Text("version");
         var sent = _deliveries.Find(server);
         if (sent.Text("to") == recipient && sent.Text("replaces") == version) return;
 

@@ -17,7 +17,10 @@ internal sealed class Keyring
 
     public Keyring(long generation, KeySet active, KeySet? next = null, KeySet? previous = null)
     {
-        (Generation, Active, Next, Previous) = (generation, active, next, previous);
+        Generation = generation;
+        Active = active;
+        Next = next;
+        Previous = previous;
         KeySet[] sets = (next ?? previous) is { } other ? [active, other] : [active];
         Authorities = [.. sets.Select(set => set.Authority).DistinctBy(authority => authority.Fingerprint)];
         TokenKeys = [.. sets.DistinctBy(set => set.Epoch).Select(set => set.TokenSecret)];

@@ -34,7 +34,10 @@ internal sealed class PkiDirectory
     private PkiDirectory(string dataDirectory, PkiFiles files, string keyFile, IReadOnlyCollection<string> hosts,
         TimeProvider time, ILogger logger)
     {
-        (_files, _keyFile, _time, _logger) = (files, keyFile, time, logger);
+        _files = files;
+        _keyFile = keyFile;
+        _time = time;
+        _logger = logger;
         _kubeconfig = Path.Combine(dataDirectory, "kubeconfig");
         Encryption = EncryptionKeyFile.Load(keyFile);
         _keys = files.ReadKeyring(Encryption.Active?.Id);
@@ -43,7 +46,8 @@ internal sealed class PkiDirectory
         FrontProxy = new(_keys.Active.Authority);
         ApplyTrust(_keys);
         // Reissue replaces those that are missing.
-        (Server, Admin) = (files.ReadIssued("server")!, files.ReadIssued("admin")!);
+        Server = files.ReadIssued("server")!;
+        Admin = files.ReadIssued("admin")!;
         Reissue(_keys, hosts, logger);
         Certificate = new(Server.ToCertificate(), ChainOf(_keys));
         PeerCertificate = new(_keys.Active.Authority.IssuePeer(PeerName).ToCertificate(), ChainOf(_keys));
@@ -154,7 +158,8 @@ internal sealed class PkiDirectory
     {
         lock (_gate)
         {
-            var (server, admin) = (Server, Admin);
+            var server = Server;
+            var admin = Admin;
             Reissue(_keys, [], NullLogger.Instance);
             using var old = X509Certificate2.CreateFromPem(admin.CertificatePem);
             oldAdminExpiry = admin == Admin ? null : old.NotAfter;
@@ -249,11 +254,13 @@ internal sealed class PkiDirectory
 
     private void Reissue(Keyring keys, IReadOnlyCollection<string> hosts, ILogger logger)
     {
-        var (authority, now) = (keys.Active.Authority, _time.GetUtcNow());
+        var authority = keys.Active.Authority;
+        var now = _time.GetUtcNow();
         using var server = Server is null ? null : X509Certificate2.CreateFromPem(Server.CertificatePem);
         using var admin = Admin is null ? null : X509Certificate2.CreateFromPem(Admin.CertificatePem);
         // Keep the old certificate's names, which clients may still use.
-        var (covered, names) = (LeafPolicy.HostsOf(server), LeafPolicy.WithDefaultNames(hosts));
+        var covered = LeafPolicy.HostsOf(server);
+        var names = LeafPolicy.WithDefaultNames(hosts);
         if (IsDue("server", server) || names.Except(covered, StringComparer.OrdinalIgnoreCase).Any())
         {
             var issued = authority.IssueServer("controlplane", [.. names, .. covered], now);

@@ -22,7 +22,8 @@ internal sealed class PkiFiles(string directory)
         var temporary = directory + ".new";
         if (Directory.Exists(temporary)) Directory.Delete(temporary, true);
         AtomicFile.CreateDirectory(temporary);
-        var (files, authority) = (new PkiFiles(temporary), CertificateAuthority.Create(now));
+        var files = new PkiFiles(temporary);
+        var authority = CertificateAuthority.Create(now);
         files.Write("ca", new IssuedCertificate(authority.CertificatePem, authority.KeyPem));
         if (encryptionKeys is not null) AtomicFile.WriteSecret(files.PathOf(EncryptionKeyFile.Name), encryptionKeys);
         AtomicFile.PublishDirectory(temporary, directory);

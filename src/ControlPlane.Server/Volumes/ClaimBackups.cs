@@ -36,7 +36,8 @@ internal sealed class ClaimBackups(
 
         try
         {
-            var (files, backups) = (await FilesAsync(), await BackupsAsync());
+            var files = await FilesAsync();
+            var backups = await BackupsAsync();
             if (!files.Contains(newest)) return $"{newest} is missing; give every server the same --volume-backup-to";
             var expired = Expired(files);
 

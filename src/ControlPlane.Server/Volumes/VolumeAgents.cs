@@ -74,7 +74,8 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             Command = ["sh", "-ec", script],
             VolumeOperation = TransferSocket.Hook,
         };
-        var (output, error) = ("", (string?)"its agent disconnected");
+        var output = "";
+        var error = (string?)"its agent disconnected";
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         timeout.CancelAfter(HookTimeout);
         try
@@ -107,7 +108,8 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
 
         async Task ReceiveAsync(WebSocket socket)
         {
-            (operation.Step, output) = ($"running the hook in pod {request.Pod}", "");
+            operation.Step = $"running the hook in pod {request.Pod}";
+            output = "";
             var messages = new MessageSocket(socket, 1 << 20);
             while (await messages.ReceiveAsync(timeout.Token) is (_, { Length: > 0 } bytes))
             {

@@ -26,7 +26,8 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
 
         var file = (await BackupsAsync()).FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
         using var storage = settings.StorageOf(file);
-        var (digest, stop) = ("", operation.Stop);
+        var digest = "";
+        var stop = operation.Stop;
         operation.Step = "waiting for other backups";
         await slots.WaitAsync(stop);
         try

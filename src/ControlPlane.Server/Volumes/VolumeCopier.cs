@@ -105,7 +105,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     {
         var document = new JsonObject { ["metadata"] = new JsonObject { ["name"] = spec.Claim } };
         var wanted = document.ObjectOrNew("spec");
-        (wanted["storageClassName"], wanted["volumeName"]) = (backup.StorageClassName ?? "local", _copyName);
+        wanted["storageClassName"] = backup.StorageClassName ?? "local";
+        wanted["volumeName"] = _copyName;
         wanted.SetTexts("accessModes", [.. backup.AccessModes.DefaultIfEmpty("ReadWriteOnce")]);
         wanted.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = spec.Size ?? backup.Size;
         var claim = await _objects.CreateAsync<PersistentVolumeClaim>(operation.Namespace, document, dryRun: true);

@@ -41,7 +41,11 @@ internal sealed class VolumeCopyController : IController
     public VolumeCopyController(
         ControllerContext context, ApiServerHost api, VolumeBackupSettings? settings, VolumeBackupMetrics metrics)
     {
-        (_context, _api, _settings, _metrics, _claims) = (context, api, settings, metrics, new(context));
+        _context = context;
+        _api = api;
+        _settings = settings;
+        _metrics = metrics;
+        _claims = new(context);
         _volumes = context.Informers.For(PersistentVolume.Resource);
         ResourceDescriptor[] kinds = [VolumeOperation.Backups, VolumeOperation.Restores, VolumeOperation.Moves];
         _operations = [.. kinds.Select(context.Informers.For)];

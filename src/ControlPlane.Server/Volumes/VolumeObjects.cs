@@ -44,7 +44,8 @@ internal sealed class VolumeObjects(IResourceClient client, CancellationToken st
     public async Task<T> CreateAsync<T>(string? @namespace, JsonObject document, bool dryRun = false)
         where T : class, IResource<T>
     {
-        (document["apiVersion"], document["kind"]) = (T.Resource.Kind.ApiVersion, T.Resource.Kind.Kind);
+        document["apiVersion"] = T.Resource.Kind.ApiVersion;
+        document["kind"] = T.Resource.Kind.Kind;
         return (await client.CreateAsync(T.Resource, @namespace, JsonBytes.Of(document), new(DryRun: dryRun), stop))
             .As<T>();
     }

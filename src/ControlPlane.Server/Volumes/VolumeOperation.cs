@@ -53,10 +53,12 @@ internal sealed class VolumeOperation(
         // The cache may not show yet that it has ended.
         var current = await client.GetAsync(item.Key, stop);
         if (current.Uid != item.Uid || HasEnded(current)) return null;
-        var (phase, result) = ("Succeeded", new JsonObject());
+        var phase = "Succeeded";
+        var result = new JsonObject();
         if (item.Resource == Backups && StatusOf(current) is { Phase: "Succeeded", File: not null } stored)
         {
-            (result["file"], Progress) = (stored.File, new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0));
+            result["file"] = stored.File;
+            Progress = new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0);
         }
         else
         {
@@ -143,7 +145,8 @@ internal sealed class VolumeOperation(
     private async Task<bool> WriteAsync(string phase, JsonObject status)
     {
         status["phase"] = phase;
-        (status["copiedBytes"], status["totalBytes"]) = (Progress.DoneBytes, Progress.TotalBytes);
+        status["copiedBytes"] = Progress.DoneBytes;
+        status["totalBytes"] = Progress.TotalBytes;
 
         // With the version as a precondition, a deposed leader cannot overwrite its successor's result.
         var current = await client.GetAsync(item.Key, stop);

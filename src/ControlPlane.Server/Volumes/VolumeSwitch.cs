@@ -35,7 +35,8 @@ internal sealed class VolumeSwitch(VolumeObjects objects)
         var document = VolumeDocument.OfDirectory(claim with { Metadata = claim.Metadata with { Uid = uid } },
             new StorageClass { Metadata = new() { Name = claim.Spec.StorageClassName ?? "" } },
             (await chooseNode()).Metadata.Name);
-        (document.Metadata()["name"], document.Object("spec", "csi")!["volumeHandle"]) = (name, name);
+        document.Metadata()["name"] = name;
+        document.Object("spec", "csi")!["volumeHandle"] = name;
         var annotations = document.Metadata().ObjectOrNew("annotations");
         annotations[Replaces] = source?.Metadata.Name ?? "";
         if (source is not null)

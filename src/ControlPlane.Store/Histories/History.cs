@@ -126,7 +126,12 @@ internal sealed class History(Revision floor, long bytesMax)
     private void AppendChunk(HistoryChunk chunk)
     {
         if (_end == _chunks.Length) Resize(Math.Max(16, 2 * (_end - _first)));
-        if (chunk.IsGroupStart) (_groupChunks, _groupBytes) = (0, 0);
+        if (chunk.IsGroupStart)
+        {
+            _groupChunks = 0;
+            _groupBytes = 0;
+        }
+
         _groupChunks++;
         _chunks[_end++] = chunk;
         var grown = _end - 1 - RecentChunks;

@@ -19,8 +19,11 @@ public sealed class HistoryChunk
 
     /// <param name="baseTree">The state before the first change.</param>
     /// <param name="capacity">The maximum number of changes.</param>
-    internal HistoryChunk(RecordTree baseTree, int capacity) =>
-        (_base, _slots) = (new Base(baseTree), new HistorySlot[capacity]);
+    internal HistoryChunk(RecordTree baseTree, int capacity)
+    {
+        _base = new Base(baseTree);
+        _slots = new HistorySlot[capacity];
+    }
 
     /// <summary>The revision of the last change. Readers may use it only once a later chunk exists.</summary>
     public Revision LastRevision { get; private set; }

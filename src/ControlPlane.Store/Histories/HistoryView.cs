@@ -102,7 +102,8 @@ internal readonly struct HistoryView(
     /// <summary>Rebuilds the state after a chunk from the nearest later tree. Null if changes are lost.</summary>
     private RecordTree? TreeAfter(int index, RecordTree latest)
     {
-        var (next, tree) = (index + 1, latest);
+        var next = index + 1;
+        var tree = latest;
         for (; next < _end; next++)
         {
             if ((_chunks[next].BaseTree ?? rebuilt.Find(_chunks[next].BaseRevision)) is not { } known) continue;

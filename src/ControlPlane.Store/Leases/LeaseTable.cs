@@ -10,8 +10,12 @@ internal sealed class LeaseTable
 
     private readonly ImmutableSortedDictionary<long, LeaseEntry> _entries;
 
-    private LeaseTable(ImmutableSortedDictionary<long, LeaseEntry> holdings, long renewals, ulong sum) =>
-        (_entries, Renewals, Sum) = (holdings, renewals, sum);
+    private LeaseTable(ImmutableSortedDictionary<long, LeaseEntry> holdings, long renewals, ulong sum)
+    {
+        _entries = holdings;
+        Renewals = renewals;
+        Sum = sum;
+    }
 
     /// <summary>
     /// The number of grants and renewals so far. Each takes the next number, so renewal numbers are unique.

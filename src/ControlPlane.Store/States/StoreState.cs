@@ -439,9 +439,13 @@ public sealed class StoreState
         }
 
         /// <summary>Rolls back all changes.</summary>
-        public void Undo() =>
-            (state._tree, state._leases, state._recordSum, state._dataBytes) =
-                (_treeBefore, _leasesBefore, _sumBefore, _dataBytesBefore);
+        public void Undo()
+        {
+            state._tree = _treeBefore;
+            state._leases = _leasesBefore;
+            state._recordSum = _sumBefore;
+            state._dataBytes = _dataBytesBefore;
+        }
 
         /// <summary>Commits the changes as a new revision. Without changes, the revision stays the same.</summary>
         public void Finish()

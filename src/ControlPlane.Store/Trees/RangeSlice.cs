@@ -38,7 +38,8 @@ public sealed class RangeSlice
             }
 
             var order = left is null ? 1 : right is null ? -1 : KeyOf(left).SequenceCompareTo(KeyOf(right));
-            var (leftCount, rightCount) = (order > 0 ? 0 : CountOf(left), order < 0 ? 0 : CountOf(right));
+            var leftCount = order > 0 ? 0 : CountOf(left);
+            var rightCount = order < 0 ? 0 : CountOf(right);
             if (leftCount + rightCount > 0) Expand(leftCount >= rightCount ? before : after);
             else yield return (order > 0 ? null : (Record)before.Pop(), order < 0 ? null : (Record)after.Pop());
         }
@@ -75,7 +76,8 @@ public sealed class RangeSlice
             var count = (part as TreeNode)?.Count ?? 1;
             if (start <= 0 && end >= count) _parts.Add(part);
             else if (start < count && end > 0) Cover((TreeNode)part, start, end);
-            (start, end) = (start - count, end - count);
+            start -= count;
+            end -= count;
         }
     }
 }

@@ -25,7 +25,8 @@ internal sealed class EntryIndex
         {
             var slots = Count > _slots.Length / 2 ? new Slot[_slots.Length * 2] : _slots;
             Array.Copy(_slots, _start, slots, 0, Count);
-            (_slots, _start) = (slots, 0);
+            _slots = slots;
+            _start = 0;
         }
 
         _slots[_start + Count++] = slot;

@@ -5,7 +5,9 @@ internal sealed class LogContent
 {
     public LogContent(LogPoint @base, LogPoint last, HardState hardState)
     {
-        (Base, Last, HardState) = (@base, last, hardState);
+        Base = @base;
+        Last = last;
+        HardState = hardState;
         Index.Clear(last.Index + 1);
     }
 

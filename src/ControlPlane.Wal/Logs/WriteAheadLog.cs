@@ -418,7 +418,9 @@ public sealed class WriteAheadLog : IDisposable
         lock (_gate)
         {
             ThrowIfFailed();
-            (tail, end, chain) = (_segments[^1], _end, _chain);
+            tail = _segments[^1];
+            end = _end;
+            chain = _chain;
             if (end == _mark.Position) return;
         }
 

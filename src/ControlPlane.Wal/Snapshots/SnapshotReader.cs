@@ -113,12 +113,14 @@ public sealed class SnapshotReader : IDisposable
         if (length > 0)
         {
             _total += length;
-            (_chunkLength, _chunkRead) = (length, 0);
+            _chunkLength = length;
+            _chunkRead = 0;
             return true;
         }
 
         _isAtEnd = true;
-        (_chunkLength, _chunkRead) = (0, 0);
+        _chunkLength = 0;
+        _chunkRead = 0;
         if (BinaryPrimitives.ReadInt64LittleEndian(content) != _total
             || !(_offset == _file.Length || (_allowsEtcdctlSuffix && IsEtcdctlSuffix())))
             throw SnapshotFormat.Damaged(_path, _offset, "the snapshot's length does not match its trailer");

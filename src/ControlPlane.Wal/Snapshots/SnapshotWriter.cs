@@ -16,7 +16,10 @@ public sealed class SnapshotWriter : IDisposable
 
     internal SnapshotWriter(SnapshotStore store, PendingFile file, SnapshotInfo info)
     {
-        (_store, _file, _info, _appender) = (store, file, info, new UncachedAppender(file));
+        _store = store;
+        _file = file;
+        _info = info;
+        _appender = new UncachedAppender(file);
         _encoder = new SnapshotEncoder(_appender.Append);
         _encoder.Begin(info);
     }

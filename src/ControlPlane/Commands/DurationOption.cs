@@ -10,7 +10,8 @@ internal sealed class DurationOption : Option<string?>
 {
     public DurationOption(string name, string description, string? byDefault = null) : base(name)
     {
-        (Description, HelpName) = (description, "DURATION");
+        Description = description;
+        HelpName = "DURATION";
         if (byDefault is not null) DefaultValueFactory = _ => byDefault;
     }
 

@@ -9,7 +9,8 @@ internal sealed class OutputOption : Option<string?>
     public OutputOption(string byDefault = "text", string[]? formats = null) : base("--output", "-o")
     {
         formats ??= ["json"];
-        (Description, HelpName) = ($"Output format: {string.Join(", ", formats)} (default: {byDefault})", "FORMAT");
+        Description = $"Output format: {string.Join(", ", formats)} (default: {byDefault})";
+        HelpName = "FORMAT";
         AcceptOnlyFromAmong(formats);
     }
 }

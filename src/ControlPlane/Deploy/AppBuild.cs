@@ -53,11 +53,14 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     /// <param name="cache">The name of a claim, or null.</param>
     internal static JsonObject PodOf(AppVersion app, string? cache, TimeSpan lifetime)
     {
-        var (settings, user) = (new JsonObject(), app.UserId is > 0 and var own ? own : DefaultUserId);
+        var settings = new JsonObject();
+        var user = app.UserId is > 0 and var own ? own : DefaultUserId;
         settings.ObjectOrNew("processes")[Process] = app.Settings.Document[Process]?.DeepClone();
         var pod = (app with { Settings = new(settings), UserId = user, IsAdopted = false }).IdlePod(Process, lifetime);
-        var (spec, container) = (pod.ObjectOrNew("spec"), pod.Items("spec", "containers").Single());
-        (spec["automountServiceAccountToken"], spec["enableServiceLinks"]) = (false, false);
+        var spec = pod.ObjectOrNew("spec");
+        var container = pod.Items("spec", "containers").Single();
+        spec["automountServiceAccountToken"] = false;
+        spec["enableServiceLinks"] = false;
         container.Remove("envFrom");
         AppVersion.SetItem(container, "env", "HOME", "value", $"/cache/{user}");
         AppVersion.SetItem(container, "env", "GOPATH", "value", $"/cache/{user}/go");
@@ -82,7 +85,8 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
 
     private async Task<string?> CacheAsync(AppVersion app, CancellationToken stop)
     {
-        var (name, size) = ($"{app.Name}.build-cache", app.Settings.Document.At(Process, "cache")?.ToString() ?? "2Gi");
+        var name = $"{app.Name}.build-cache";
+        var size = app.Settings.Document.At(Process, "cache")?.ToString() ?? "2Gi";
         if (Quantity.Parse(size) == Quantity.Zero) return null;
         try
         {

@@ -30,7 +30,8 @@ internal static partial class AppChanges
                 : $"\"{name}\" is not a variable name: use letters, digits and _, and start with a letter or _");
         }
 
-        var (store, releaser) = (app.Store, await app.ReleaserAsync(stop));
+        var store = app.Store;
+        var releaser = await app.ReleaserAsync(stop);
         if ((await store.ReleasesAsync(stop)).Count == 0)
         {
             await releaser.SaveConfigAsync(await ChangedAsync(), stop);

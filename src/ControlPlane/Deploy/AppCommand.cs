@@ -35,7 +35,8 @@ internal sealed class AppCommand(Terminal terminal)
     {
         var all = new Option<bool>("--all-namespaces", "-A") { Description = "List the apps of all namespaces" };
         var command = new Command("list", "List the apps.") { all };
-        var (json, options) = (JsonOutput.AddTo(command), ClusterOptions.AddTo(command));
+        var json = JsonOutput.AddTo(command);
+        var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = options.Connect(parsed, terminal);

@@ -28,7 +28,9 @@ internal static class AppUrl
     /// <exception cref="CommandException">The proxy reports that the URL does not lead to the release.</exception>
     public static async Task PrintAsync(AppSession app, AppRelease release, CancellationToken stop)
     {
-        var (cluster, terminal, key) = (app.Cluster, app.Terminal, app.Store.KeyOf(IngressView.Resource));
+        var cluster = app.Cluster;
+        var terminal = app.Terminal;
+        var key = app.Store.KeyOf(IngressView.Resource);
         var (ingress, status) = await ProgressIndicator.ShowAsync(terminal, "waiting for the Ingress", WaitAsync());
         if (UrlOf(ingress) is not var (url, address))
         {
@@ -43,7 +45,8 @@ internal static class AppUrl
         var probe = await Poll.UntilAsync(ProbeAsync, now => now?.Problem is null, ProcessFollower.PollInterval,
             UrlProbe.Timeout, TimeProvider.System, stop);
         if (probe is null) return;
-        (url, var problem) = (probe.Url, probe.Problem);
+        url = probe.Url;
+        var problem = probe.Problem;
         if (probe.IsRefuted)
         {
             throw new CommandException($"v{release.Number} runs, but {url} does not serve it: {problem}; "

@@ -92,7 +92,8 @@ internal sealed partial class DeployCommand(Terminal terminal)
     {
         var processes = ReadProcesses(parsed, directory);
         var name = AppSession.NameOf(parsed.GetValue(_name), directory, _name.Name);
-        var (settings, isDryRun) = (AppSettings.Read(directory, processes.Keys), parsed.GetValue(_dryRun));
+        var settings = AppSettings.Read(directory, processes.Keys);
+        var isDryRun = parsed.GetValue(_dryRun);
         var timeout = _timeout.Get(parsed);
         if (timeout <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
         using var cluster = options.Connect(parsed, terminal);
@@ -219,7 +220,8 @@ internal sealed partial class DeployCommand(Terminal terminal)
         var flags = new Dictionary<string, string>();
         foreach (var option in (Option<string?>[])[_from, _port])
         {
-            var (key, given) = (AnnotationOf(option), option == _from ? from : parsed.GetValue(option));
+            var key = AnnotationOf(option);
+            var given = option == _from ? from : parsed.GetValue(option);
             if ((given ?? stored?.GetValueOrDefault(key)) is { } value) flags[key] = value;
         }
 

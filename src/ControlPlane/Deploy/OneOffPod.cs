@@ -109,13 +109,19 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
     {
         await using var error = Console.OpenStandardError();
         using var status = new MemoryStream();
-        var (buffer, channel) = (new byte[64 << 10], -1);
+        var buffer = new byte[64 << 10];
+        var channel = -1;
         while (true)
         {
             var part = await socket.ReceiveAsync(buffer.AsMemory(), stop);
             if (part.MessageType == WebSocketMessageType.Close) throw new WebSocketException("It was closed early.");
             var data = buffer.AsMemory(0, part.Count);
-            if (channel < 0 && part.Count > 0) (channel, data) = (buffer[0], data[1..]);
+            if (channel < 0 && part.Count > 0)
+            {
+                channel = buffer[0];
+                data = data[1..];
+            }
+
             var target = channel switch { Output => output, Error => error, Status => status, _ => Stream.Null };
             await target.WriteAsync(data, stop);
             if (!part.EndOfMessage) continue;

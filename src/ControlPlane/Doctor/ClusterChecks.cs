@@ -38,7 +38,8 @@ internal static class ClusterChecks
 
         foreach (var member in members)
         {
-            var (name, state) = (member.Name, member.State);
+            var name = member.Name;
+            var state = member.State;
             if (state != ListedMember.Reachable)
             {
                 yield return new(Quorum, true, $"server {name} is {state}", "start it and open "
@@ -92,7 +93,8 @@ internal static class ClusterChecks
 
     private static IEnumerable<Finding> OfNode(SurveyedNode surveyed, ClusterSurvey cluster)
     {
-        var (node, name) = (surveyed.Node, surveyed.Node.Text("metadata", "name"));
+        var node = surveyed.Node;
+        var name = surveyed.Node.Text("metadata", "name");
         if (ClusterSurvey.ConditionOf(node, "Ready").Text("status") != "True")
         {
             yield return new(Nodes, true, $"node {name} is not ready",
@@ -139,7 +141,8 @@ internal static class ClusterChecks
                 "enable NTP on both, for example with `timedatectl set-ntp true`");
         }
 
-        var (free, size) = (metrics["controlplane_disk_free_bytes"], metrics["controlplane_disk_size_bytes"]);
+        var free = metrics["controlplane_disk_free_bytes"];
+        var size = metrics["controlplane_disk_size_bytes"];
         if (Finding.OfDisk(host.Name, free, size) is { } low) yield return low;
         foreach (var (name, expires) in metrics.Series("controlplane_certificate_expiration_timestamp_seconds"))
         {

@@ -85,7 +85,7 @@ internal sealed record ClusterSurvey(
         {
             var sent = TimeProvider.System.GetUtcNow();
             var page = await api.FetchAsync(HttpMethod.Get, path, cancellationToken: timeout.Token);
-            return new(name, new(Encoding.UTF8.GetString(page), sent, TimeProvider.System.GetUtcNow()));
+            return new(name, new Scrape(Encoding.UTF8.GetString(page), sent, TimeProvider.System.GetUtcNow()));
         }
         catch (Exception error) when (error is ApiException { Status.Code: not 403 } or HttpRequestException
             or IOException or ServerUnreachableException)

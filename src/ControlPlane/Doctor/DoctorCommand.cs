@@ -41,7 +41,8 @@ internal static class DoctorCommand
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var (directory, wanted) = (parsed.GetValue(data), parsed.GetValue(ports) ?? []);
+            var directory = parsed.GetValue(data);
+            var wanted = parsed.GetValue(ports) ?? [];
             if (directory is "") throw new UsageException("--data is empty; specify a directory");
             using var cluster = parsed.GetValue(host) || directory is not null || wanted.Length > 0 ? null
                 : Connect(options, parsed, terminal);

@@ -26,7 +26,8 @@ internal sealed class AgentConnector : IAsyncDisposable
 
     public AgentConnector(NodeCredentials credentials, ILogger logger)
     {
-        (_config, _pollInterval) = (credentials.Config, credentials.PollInterval);
+        _config = credentials.Config;
+        _pollInterval = credentials.PollInterval;
         _connection = ApiConnection.ForAgent(_config);
         Client = new HttpResourceClient(_connection);
         _tasks = new(logger, TimeProvider.System);

@@ -92,7 +92,7 @@ internal sealed class NodeCredentials
 
     /// <summary>Issues credentials for an agent in the server's own process. They are not stored.</summary>
     public static NodeCredentials InProcess(PkiDirectory identity, Uri server, NodeScope scope) =>
-        new(null, scope, new()
+        new(null, scope, new ClientConfig()
         {
             Servers = [server],
             ClientCertificate = identity.IssueNode(scope).ToCertificate,

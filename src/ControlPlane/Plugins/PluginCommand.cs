@@ -129,7 +129,8 @@ internal static class PluginCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var build = PluginBuild.For(parsed.GetValue(file)!);
-            var (name, environment) = (build.Name, ParseVariables(parsed.GetValue(variables) ?? []));
+            var name = build.Name;
+            var environment = ParseVariables(parsed.GetValue(variables) ?? []);
             using var cluster = parsed.GetValue(dryRun) ? null : options.Connect(parsed, terminal);
             var directory = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
             try

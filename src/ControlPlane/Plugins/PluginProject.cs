@@ -36,7 +36,9 @@ internal static class PluginProject
     /// <summary>Returns the content of each file by its relative path.</summary>
     public static Dictionary<string, string> FilesFor(PluginTemplate template)
     {
-        var (name, kind, reconciler) = (template.Name, template.Kind, template.Reconciler);
+        var name = template.Name;
+        var kind = template.Kind;
+        var reconciler = template.Reconciler;
         var code = template.Render();
         return new()
         {

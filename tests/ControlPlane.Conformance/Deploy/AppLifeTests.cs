@@ -53,7 +53,8 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         var serial = await NewSerialAsync("shop.test", null);
 
         using var done = new CancellationTokenSource();
-        var (requests, isTiming) = (0, true);
+        var requests = 0;
+        var isTiming = true;
         var load = LoadAsync();
         await using var logs = Start("app logs -a shop -f");
         Assert.Equal("hello 1 red", await FetchAsync("shop.test", ca));

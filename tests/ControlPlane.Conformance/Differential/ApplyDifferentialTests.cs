@@ -56,7 +56,8 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
         var collection = $"/{(version == "v1" ? "api" : "apis")}/{version}/namespaces/{Namespace}/{kind.Plural}";
         var query = $"?fieldManager={Managers[random.Next(Managers.Length)]}";
         var body = ApplyTemplate.Generate(Seeds.Parse(kind.Template), random)!.AsObject();
-        (body["apiVersion"], body["kind"]) = (version, kind.Kind);
+        body["apiVersion"] = version;
+        body["kind"] = kind.Kind;
         body["metadata"] = ApplyTemplate.Generate(Seeds.Parse(ApplyTemplates.Metadata), random);
         body.Metadata()["name"] = name;
         if (!exists && random.Next(2) == 0)
@@ -122,7 +123,8 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
     /// <returns>The steps up to the first difference, or null if there is none.</returns>
     private async Task<string?> RunAsync(int seed)
     {
-        var (random, kind) = (new Random(seed), ApplyTemplates.All[seed % ApplyTemplates.All.Length]);
+        var random = new Random(seed);
+        var kind = ApplyTemplates.All[seed % ApplyTemplates.All.Length];
         var log = new List<Step>();
         (string Real, string Ours)? versions = null;
         JsonObject? current = null;
@@ -163,7 +165,8 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
                 return Failure("the write was a no-op only there");
             }
 
-            (versions, current) = (now, real.Body);
+            versions = now;
+            current = real.Body;
         }
 
         return null;

@@ -184,7 +184,8 @@ internal static class ApplyTemplates
         var versions = gadgets["spec"]!["versions"]!.AsArray();
         versions[0]!.AsObject().Remove("subresources");
         versions.Add(versions[0]!.DeepClone());
-        (versions[1]!["name"], versions[1]!["storage"]) = ("v2", false);
+        versions[1]!["name"] = "v2";
+        versions[1]!["storage"] = false;
         return [Seeds.Parse(Definition), gadgets];
     }
 }

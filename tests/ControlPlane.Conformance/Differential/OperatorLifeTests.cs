@@ -39,7 +39,8 @@ public sealed class OperatorLifeTests(SharedServers shared)
     [SlowFact(budgetSeconds: 300)]
     public async Task Objects_have_the_defaults_of_their_storage_version()
     {
-        (_group, _statusDefault) = ("defaults.test", "default: {size: 8},");
+        _group = "defaults.test";
+        _statusDefault = "default: {size: 8},";
         await _servers.StartAsync();
         await DefineAsync("v1", "v1");
         await PrepareAsync("old", "v1");
@@ -238,7 +239,8 @@ public sealed class OperatorLifeTests(SharedServers shared)
 
     private async Task UseAsync(string set, string version)
     {
-        var (all, one) = ($"{Notes(version)}?labelSelector=set={set}", $"{Notes(version)}/{set}");
+        var all = $"{Notes(version)}?labelSelector=set={set}";
+        var one = $"{Notes(version)}/{set}";
         // kube-apiserver's watch cache is rebuilt after a change of the definition. Without resourceVersion=0 it would
         // wait for etcd's latest revision, which it may not see until another object of this kind is written.
         var watch = $"{all}&watch=true&resourceVersion=0&timeoutSeconds=1&fieldSelector=metadata.name={set}-put";
@@ -274,7 +276,8 @@ public sealed class OperatorLifeTests(SharedServers shared)
     private async Task ReplaceAsync(string path, string part, string field)
     {
         var read = await _servers.SendAsync(HttpMethod.Get, path, null);
-        (read.Real.Body[part]![field], read.Ours.Body[part]![field]) = (7, 7);
+        read.Real.Body[part]![field] = 7;
+        read.Ours.Body[part]![field] = 7;
         var (real, ours) = await _servers.SendEachAsync(HttpMethod.Put, path, read.Real.Body, read.Ours.Body);
         Assert.Equal(200, real.Code);
         _both.Compare($"PUT {path}", real, ours);

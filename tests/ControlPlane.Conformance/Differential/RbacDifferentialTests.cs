@@ -52,7 +52,8 @@ public sealed class RbacDifferentialTests(SharedServers shared, ITestOutputHelpe
 
         for (var round = 0; round < 6; round++)
         {
-            var (user, (method, path)) = (scenario.NextUser(), scenario.NextRequest());
+            var user = scenario.NextUser();
+            var (method, path) = scenario.NextRequest();
             var body = method == HttpMethod.Get || method == HttpMethod.Delete ? null : new JsonObject();
             var (real, ours) = await _servers.SendAsync(method, path, body, headers: user.Headers);
             Compare("request", $"{user.Name} {method} {path}: {real}; {ours}", real.Code != 403, ours.Code != 403);
@@ -65,7 +66,8 @@ public sealed class RbacDifferentialTests(SharedServers shared, ITestOutputHelpe
 
         for (var round = 0; round < 4; round++)
         {
-            var (user, grant) = (scenario.NextUser(), scenario.NextGrant());
+            var user = scenario.NextUser();
+            var grant = scenario.NextGrant();
             var (real, ours) = await _servers.SendAsync(
                 HttpMethod.Post, $"{PathOf(grant)}?dryRun=All", grant, headers: user.Headers);
             Compare("grant", $"{user.Name} {grant.ToJsonString()}: {real}; {ours}", real.IsSuccess, ours.IsSuccess);

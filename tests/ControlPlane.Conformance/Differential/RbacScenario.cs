@@ -47,7 +47,8 @@ internal sealed class RbacScenario(int seed)
 
     public JsonObject NextReview()
     {
-        var (user, (group, resource, subresource, _)) = (NextUser(), Pick(Targets));
+        var user = NextUser();
+        var (group, resource, subresource, _) = Pick(Targets);
         var spec = new JsonObject { ["user"] = user.Name, ["groups"] = List(user.Group) };
         if (OneIn(5))
         {

@@ -9,7 +9,8 @@ internal static partial class StoredForms
     /// <summary>Returns the first differing field with both values, or null if the objects are equal.</summary>
     public static string? FirstDifference(JsonObject real, JsonObject ours)
     {
-        var (expected, actual) = (Leaves(real, "").ToDictionary(), Leaves(ours, "").ToDictionary());
+        var expected = Leaves(real, "").ToDictionary();
+        var actual = Leaves(ours, "").ToDictionary();
         // A known difference in managedFields must not hide one in the object.
         var path = expected.Keys.Union(actual.Keys).OrderBy(key => key.StartsWith(".metadata.managedFields"))
             .FirstOrDefault(key => expected.GetValueOrDefault(key) != actual.GetValueOrDefault(key));

@@ -28,7 +28,8 @@ public sealed class WebhookDifferentialTests(SharedServers shared)
     [SlowFact(budgetSeconds: 300)]
     public async Task Patches_and_busy_responses_have_the_same_effect()
     {
-        var (servers, both) = (shared.Pair, new Comparison(shared.Pair));
+        var servers = shared.Pair;
+        var both = new Comparison(shared.Pair);
         await servers.StartAsync();
         await servers.CreateAsync(Seeds.Parse("{apiVersion: v1, kind: Namespace, metadata: {name: lenient}}"));
         await servers.SendAsync(
@@ -59,11 +60,13 @@ public sealed class WebhookDifferentialTests(SharedServers shared)
                 $"{claim.Text("status", "phase")} {string.Join(',', claim.Texts("metadata", "finalizers"))}"));
 
         // Each server's first call is rejected.
-        var (serve, callers) = (backend.Routes["/lenient"], new ConcurrentDictionary<string, bool>());
+        var serve = backend.Routes["/lenient"];
+        var callers = new ConcurrentDictionary<string, bool>();
         backend.Routes["/lenient"] = http =>
         {
             if (!callers.TryAdd($"{http.Request.Headers.UserAgent}", true)) return serve(http);
-            (http.Response.StatusCode, http.Response.Headers.RetryAfter) = (429, "1");
+            http.Response.StatusCode = 429;
+            http.Response.Headers.RetryAfter = "1";
             return Task.CompletedTask;
         };
         Assert.True(await servers.SendAsync(HttpMethod.Post, $"{Space}/pods?dryRun=All", Seeds.Parse(Pod(0)))

@@ -111,7 +111,9 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
         await DeployAsync(cluster, "web", "RollingUpdate");
         var pods = (await cluster.UntilAsync(Pods, all => AreTwoReady([.. all.Items("items")]))).Items("items")
             .ToList();
-        var (node, pod, input) = (NodeOf(pods[0]), pods[0].Text("metadata", "name"), new string('x', 3 << 20));
+        var node = NodeOf(pods[0]);
+        var pod = pods[0].Text("metadata", "name");
+        var input = new string('x', 3 << 20);
         pods.Add(await cluster.CreateAsync(
             Pods, "{metadata: {name: tools}, spec: {containers: [{name: c, image: tools}]}}"));
         await cluster.UntilAsync($"{Pods}/tools", tools => IsReady(tools!));

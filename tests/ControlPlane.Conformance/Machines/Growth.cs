@@ -20,7 +20,8 @@ internal sealed record Growth(JsonObject Seed, Growth.Step[] Path)
     {
         get
         {
-            var (small, large) = (Build("a", 1), Build("a", 2));
+            var small = Build("a", 1);
+            var large = Build("a", 2);
 
             // Most indexes have five digits.
             var digits = Element(Path[^1], 10_000).ToJsonString().Length - Element(Path[^1], 2).ToJsonString().Length;
@@ -35,7 +36,8 @@ internal sealed record Growth(JsonObject Seed, Growth.Step[] Path)
     /// </summary>
     public static List<Growth> All()
     {
-        var (all, shared) = (new List<Growth>(), new HashSet<string>());
+        var all = new List<Growth>();
+        var shared = new HashSet<string>();
         foreach (var seed in Plan.Items("seeds"))
         {
             var seen = new HashSet<string>();

@@ -137,7 +137,8 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
     private async Task<int> CreateLargestAsync(Growth growth, string name)
     {
         // Most lists have either a small limit or only that of the object's size, and small requests are cheap.
-        var (accepted, rejected) = (2, 1100);
+        var accepted = 2;
+        var rejected = 1100;
         if (await RejectionOfAsync(growth, name, rejected, DryRun) is null) accepted = rejected = growth.CountMax;
         while (rejected - accepted > 1)
         {

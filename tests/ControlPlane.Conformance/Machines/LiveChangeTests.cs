@@ -112,7 +112,8 @@ public sealed class LiveChangeTests : IAsyncDisposable
         await StartAsync("idle", $"containers: [{{name: idle, {Tools}, command: [sleep, '999']}}]", node: "machine-2");
         var service = await _cluster.PatchAsync(Web, "spec: {selector: {name: a}, sessionAffinity: None, "
             + "ports: [{port: 81, targetPort: 80, nodePort: 30081}]}");
-        var (near, far) = (_pool.AddressOf(1), _pool.AddressOf(2));
+        var near = _pool.AddressOf(1);
+        var far = _pool.AddressOf(2);
         await UntilRespondsAsync($"{far}:30081", "one");
         Assert.Equal("3600\n",
             await _pool.OnAsync("machine-2", "cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait"));

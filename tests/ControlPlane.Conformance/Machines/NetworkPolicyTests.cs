@@ -31,7 +31,7 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
 
     private async Task RunAsync(string secondHost, int seed, int rounds)
     {
-        _model = new(new(seed), _endpoints);
+        _model = new(new Random(seed), _endpoints);
         await StartAsync(secondHost);
         await CompareAsync();
         for (var round = 0; round < rounds; round++)
@@ -108,8 +108,11 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
 
     private async Task<PolicyEndpoint> StartPodAsync(int index)
     {
-        var (name, space, node) = ($"p{index}", PolicyModel.Namespaces[index / 3], $"machine-{1 + index % 2}");
-        var (path, port) = ($"/api/v1/namespaces/{space}", PolicyEndpoint.Ports[index % 3]);
+        var name = $"p{index}";
+        var space = PolicyModel.Namespaces[index / 3];
+        var node = $"machine-{1 + index % 2}";
+        var path = $"/api/v1/namespaces/{space}";
+        var port = PolicyEndpoint.Ports[index % 3];
         var color = PolicyModel.Colors[index % 3];
         await _cluster.CreateAsync($"{path}/pods", $$"""
             metadata: {name: {{name}}, labels: {name: {{name}}, color: {{color}} } }

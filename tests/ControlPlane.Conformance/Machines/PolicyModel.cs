@@ -22,7 +22,8 @@ internal sealed class PolicyModel(Random random, IReadOnlyList<PolicyEndpoint> e
 
     public Policy NextPolicy()
     {
-        var (own, pods) = (Pick(Namespaces), NextSelector());
+        var own = Pick(Namespaces);
+        var pods = NextSelector();
         var ingress = Some(() => NextRule(own, "from", flow => flow.From));
         var egress = Some(() => NextRule(own, "to", flow => flow.To));
         var types = Pick("", "Ingress", "Egress", "Ingress, Egress");
@@ -42,7 +43,8 @@ internal sealed class PolicyModel(Random random, IReadOnlyList<PolicyEndpoint> e
 
     private Part<PolicyFlow> NextRule(string own, string field, Func<PolicyFlow, PolicyEndpoint> peerOf)
     {
-        var (peers, ports) = (Some(() => NextPeer(own)), Some(NextPort));
+        var peers = Some(() => NextPeer(own));
+        var ports = Some(NextPort);
         return new($"{{{field}: {Yaml(peers)}, ports: {Yaml(ports)}}}",
             flow => (peers.Count == 0 || peers.Exists(peer => peer.Matches(peerOf(flow))))
                 && (ports.Count == 0 || ports.Exists(port => port.Matches(flow))));
@@ -50,8 +52,11 @@ internal sealed class PolicyModel(Random random, IReadOnlyList<PolicyEndpoint> e
 
     private Part<PolicyEndpoint> NextPeer(string own)
     {
-        var (pods, namespaces, address) = (NextSelector(), NextSelector(), Pick(endpoints).Address);
-        var (block, hole) = (new IPNetwork(address, Pick(0, 16, 24)), new IPNetwork(address, Pick(30, 31, 32)));
+        var pods = NextSelector();
+        var namespaces = NextSelector();
+        var address = Pick(endpoints).Address;
+        var block = new IPNetwork(address, Pick(0, 16, 24));
+        var hole = new IPNetwork(address, Pick(30, 31, 32));
         bool IsInNamespaces(PolicyEndpoint peer) =>
             peer.Namespace is { } name && namespaces.Matches(NamespaceColors[name]);
         return random.Next(5) switch
@@ -68,7 +73,8 @@ internal sealed class PolicyModel(Random random, IReadOnlyList<PolicyEndpoint> e
 
     private Part<PolicyFlow> NextPort()
     {
-        var (protocol, port) = (Pick("TCP", "TCP", "UDP"), Pick(PolicyEndpoint.Ports));
+        var protocol = Pick("TCP", "TCP", "UDP");
+        var port = Pick(PolicyEndpoint.Ports);
         return random.Next(4) switch
         {
             0 => new($"{{port: {port}}}", flow => flow.Protocol == "TCP" && flow.Port == port),

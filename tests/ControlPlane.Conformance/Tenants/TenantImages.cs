@@ -14,7 +14,8 @@ internal static class TenantImages
     {
         var directory = Environment.GetEnvironmentVariable("TENANT_LAYERS");
         Assert.SkipWhen(directory is null, "TENANT_LAYERS is not set; run .ci/long tenants");
-        var (shell, jvm) = (Read("base"), Read("jvm"));
+        var shell = Read("base");
+        var jvm = Read("jvm");
         Add("spark", [shell, jvm], ["/opt/spark/spark-entrypoint"], "SPARK_HOME=/opt/spark");
         Add("flink", [shell, jvm], []);
         Add("zookeeper", [shell, jvm], [], "CLASSPATH=/opt/zookeeper/*");

@@ -151,7 +151,11 @@ public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
     // Frameworks log some 403 responses and continue, for example during cleanup.
     private static void AssertAuthorized(string log) => Assert.False(log.Contains("is forbidden"), log);
 
-    private async Task ConnectAsync(string tenant) => (_tenant, _kubectl) = (tenant, await cluster.ConnectAsync());
+    private async Task ConnectAsync(string tenant)
+    {
+        _tenant = tenant;
+        _kubectl = await cluster.ConnectAsync();
+    }
 
     private async Task CheckSparkAsync(string driverLog, string recomputed)
     {

@@ -20,7 +20,8 @@ internal static class DurabilityCases
     private static async Task FollowerBeforeFsyncAsync(CaseContext stage)
     {
         var leader = await stage.LeaderAsync();
-        var (slow, absent) = (stage.Followers(leader)[0], stage.Followers(leader)[1]);
+        var slow = stage.Followers(leader)[0];
+        var absent = stage.Followers(leader)[1];
         await CaseContext.WorkAsync(2);
         await stage.KillAsync(absent);
         stage.Members.Disk(slow).SlowSyncs(TimeSpan.FromSeconds(20));

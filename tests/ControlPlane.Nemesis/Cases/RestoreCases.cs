@@ -30,7 +30,9 @@ internal static class RestoreCases
             return;
         }
 
-        var (members, layout, clients) = (stage.Run.Group.Members, stage.Members.Layout, stage.Run.Group.Clients);
+        var members = stage.Run.Group.Members;
+        var layout = stage.Members.Layout;
+        var clients = stage.Run.Group.Clients;
         await stage.FillAsync(1000);
         var backup = layout.Scratch["backup.snap"];
         await clients[0].SaveAsync(backup);

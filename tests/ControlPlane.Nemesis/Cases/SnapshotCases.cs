@@ -19,7 +19,9 @@ internal static class SnapshotCases
     {
         var leader = await stage.LeaderAsync();
         var followers = stage.Followers(leader);
-        var (late, near, silent) = (followers[0], followers[1], followers.Skip(2).ToArray());
+        var late = followers[0];
+        var near = followers[1];
+        var silent = followers.Skip(2).ToArray();
         await LeaveBehindAsync(stage, late, keyCount: 6000);
         stage.Log(
             $"{string.Join(' ', silent.Select(CaseContext.NameOf))} fall silent; {CaseContext.NameOf(late)} is sent "

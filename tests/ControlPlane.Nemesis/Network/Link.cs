@@ -38,13 +38,20 @@ internal sealed class Link
         }
     }
 
-    public void Slow(TimeSpan delay, int bytesPerSecond) => (Delay, BytesPerSecond) = (delay, bytesPerSecond);
+    public void Slow(TimeSpan delay, int bytesPerSecond)
+    {
+        Delay = delay;
+        BytesPerSecond = bytesPerSecond;
+    }
 
     public void Heal()
     {
         lock (_lock)
         {
-            (IsCut, IsSilent, Delay, BytesPerSecond) = (false, false, TimeSpan.Zero, 0);
+            IsCut = false;
+            IsSilent = false;
+            Delay = TimeSpan.Zero;
+            BytesPerSecond = 0;
             _open.TrySetResult();
         }
     }

@@ -18,7 +18,9 @@ internal sealed class MemberProxy : IAsyncDisposable
 
     public MemberProxy(MemberNetwork network, int member, int port, int realPort)
     {
-        (_network, _member, _realPort) = (network, member, realPort);
+        _network = network;
+        _member = member;
+        _realPort = realPort;
         _listener = new TcpListener(IPAddress.Loopback, port);
         _listener.Start();
         _accepting = AcceptAsync();

@@ -64,7 +64,8 @@ internal sealed class ClusterChecks(IReadOnlyList<IResourceClient> servers, stri
         }
 
         if (await ListAsync<Job>() is [var job, ..]) return $"job {job.Metadata.Name} is left: {job.Status}";
-        var (web, pods) = (await OnlyAsync<Deployment>(), await ListAsync<Pod>());
+        var web = await OnlyAsync<Deployment>();
+        var pods = await ListAsync<Pod>();
         if (pods.Find(pod => !pod.IsReady || !pod.IsAlive) is { } left)
         {
             return $"pod {left.Metadata.Name} on {left.Spec.NodeName} is not ready, or terminating: {left.Status}";
@@ -85,7 +86,8 @@ internal sealed class ClusterChecks(IReadOnlyList<IResourceClient> servers, stri
     /// <returns>A summary.</returns>
     public async Task<string> RequireWritesAsync(ClusterWorkload workload)
     {
-        var (objects, generations) = (workload.Acknowledged, workload.Generations);
+        var objects = workload.Acknowledged;
+        var generations = workload.Generations;
         Require(!objects.IsEmpty && generations.Count > 0, "no write was acknowledged");
         Require(generations.SequenceEqual(generations.Distinct().Order())
             && (await OnlyAsync<Deployment>()).Metadata.Generation >= generations[^1], "a rollout was lost");
@@ -106,8 +108,10 @@ internal sealed class ClusterChecks(IReadOnlyList<IResourceClient> servers, stri
     public async Task<string> RequireOneJobPerSlotAsync()
     {
         var lines = (await File.ReadAllLinesAsync(Path.Combine(directory, "ledger"))).Select(line => line.Split(' '));
-        var (order, jobs) = (lines.Select(line => line[0]).ToList(), lines.ToLookup(line => line[0], line => line[1]));
-        var (cron, flow) = (await OnlyAsync<CronJob>(), await OnlyAsync<Workflow>());
+        var order = lines.Select(line => line[0]).ToList();
+        var jobs = lines.ToLookup(line => line[0], line => line[1]);
+        var cron = await OnlyAsync<CronJob>();
+        var flow = await OnlyAsync<Workflow>();
         var expected = new List<string>();
         for (var slot = cron.Status.LastScheduleTime; slot > cron.Metadata.CreationTimestamp; slot -= CronPeriod)
         {

@@ -14,7 +14,8 @@ internal static class ClusterCommand
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var (seconds, seed) = (arguments.Number("seconds", 600), arguments.Number("seed", 1));
+        var seconds = arguments.Number("seconds", 600);
+        var seed = arguments.Number("seed", 1);
         arguments.RejectOthers();
         using var scratch = new Scratch();
         var layout = Layout.Create(scratch, ServerCount, AgentCount);
@@ -32,7 +33,8 @@ internal static class ClusterCommand
         }).ToList();
         var servers = configs.ConvertAll(config => new HttpResourceClient(new(config)));
         var evidence = Directory.CreateDirectory(scratch["evidence"]).FullName;
-        var (workload, checks) = (new ClusterWorkload(servers, evidence), new ClusterChecks(servers, evidence));
+        var workload = new ClusterWorkload(servers, evidence);
+        var checks = new ClusterChecks(servers, evidence);
         using var images = new ImageWorkload(configs);
         var pods = new PodEvidence(evidence);
         var power = new HostFaults(hosts, api, group, servers[0], workload, pods);

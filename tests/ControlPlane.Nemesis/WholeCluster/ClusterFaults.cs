@@ -83,7 +83,8 @@ internal sealed class ClusterFaults(Members hosts, MemberNetwork api, Group grou
 
     private async Task<List<int>> VictimsOfAsync(Scope scope)
     {
-        var (leader, agent) = (await group.LeaderAsync() ?? 0, random.Next(hosts.FirstCount, hosts.Count));
+        var leader = await group.LeaderAsync() ?? 0;
+        var agent = random.Next(hosts.FirstCount, hosts.Count);
         return scope switch
         {
             Scope.Leader => [leader],

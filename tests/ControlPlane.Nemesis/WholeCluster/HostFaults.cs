@@ -31,7 +31,8 @@ internal sealed class HostFaults(
 
     public async Task RunAsync()
     {
-        var (node, job) = (pods.NodeOf(Singletons[0]), $"pay-{_round}");
+        var node = pods.NodeOf(Singletons[0]);
+        var job = $"pay-{_round}";
         var agent = Agents.Single(one => NameOf(one) == node);
 
         // Every other boot is cut off from the servers, starting with the first.

@@ -39,8 +39,8 @@ internal sealed class ImageWorkload(IReadOnlyList<ClientConfig> servers) : IDisp
     public async Task<bool> TryPushAsync(int server)
     {
         var tag = $"v{Interlocked.Increment(ref _pushCount)}";
-        var (config, layer) = (Encoding.UTF8.GetBytes($$"""{"os":"linux","author":"{{tag}}"}"""),
-            RandomNumberGenerator.GetBytes(16 << 10));
+        var config = Encoding.UTF8.GetBytes($$"""{"os":"linux","author":"{{tag}}"}""");
+        var layer = RandomNumberGenerator.GetBytes(16 << 10);
         var manifest = Encoding.UTF8.GetBytes($$"""
             {"schemaVersion":2,"mediaType":"{{ManifestType}}","config":{{DescriptorOf(config, "config.v1+json")}},
              "layers":[{{DescriptorOf(layer, "layer.v1.tar")}}]}

@@ -15,7 +15,8 @@ internal sealed class ServerReplacement(Members hosts, Group group, ImageWorkloa
     /// </summary>
     public async Task RunAsync(int absent)
     {
-        var (first, second) = ((absent + 1) % hosts.FirstCount, (absent + 2) % hosts.FirstCount);
+        var first = (absent + 1) % hosts.FirstCount;
+        var second = (absent + 2) % hosts.FirstCount;
         group.Log($"Kill {Layout.NameOf(absent)} for one push");
         await hosts.KillAsync(absent);
         await pods.RequireCallsAsync(Nodes);

@@ -24,7 +24,9 @@ internal sealed class LeaseHolder
 
     public LeaseHolder(SimulatedCluster cluster, Workload workload, int number)
     {
-        (_cluster, _workload, _number) = (cluster, workload, number);
+        _cluster = cluster;
+        _workload = workload;
+        _number = number;
         cluster.Checkers.States.Changed += OnChange;
     }
 

@@ -21,7 +21,8 @@ internal sealed class SimulatedArchive
 
     public SimulatedArchive(SimulatedCluster cluster, SimulatedMember member)
     {
-        (_cluster, _member) = (cluster, member);
+        _cluster = cluster;
+        _member = member;
         _directory = new SimulatedDirectory("scratch", cluster.Random);
         _archive = new HistoryArchive(() => _directory.Create($"{_fileCount++}"), OnUnreadable)
         {

@@ -31,7 +31,8 @@ internal sealed class SimulatedMember
 
     public SimulatedMember(SimulatedCluster cluster, ClusterIdentity identity)
     {
-        (_cluster, _identity) = (cluster, identity);
+        _cluster = cluster;
+        _identity = identity;
         Directory = new SimulatedDirectory($"/simulated/{identity.Self.Name}", cluster.Random);
         var drift = cluster.Plan.DriftMax;
         _tickMicroseconds = (long)(TickMicroseconds * (1 - drift + 2 * drift * cluster.Random.Fraction()));
@@ -158,8 +159,11 @@ internal sealed class SimulatedMember
 
     public void Hang(long microseconds) => HangsUntil = _cluster.Schedule.Now + microseconds;
 
-    public void Stall(long eachMicroseconds, long microseconds) =>
-        (StallMicroseconds, StalledUntil) = (eachMicroseconds, _cluster.Schedule.Now + microseconds);
+    public void Stall(long eachMicroseconds, long microseconds)
+    {
+        StallMicroseconds = eachMicroseconds;
+        StalledUntil = _cluster.Schedule.Now + microseconds;
+    }
 
     /// <summary>Simulates a forward clock jump by delivering several ticks at once.</summary>
     public void JumpAhead(int ticks)
@@ -170,8 +174,12 @@ internal sealed class SimulatedMember
     /// <summary>Cancels planned faults and ends active ones.</summary>
     public void ClearFaults()
     {
-        (PausedUntil, StalledUntil, HangsUntil) = (0, 0, 0);
-        (Directory.CrashAfterOperations, Directory.FailAfterOperations, Directory.IsFull) = (null, null, false);
+        PausedUntil = 0;
+        StalledUntil = 0;
+        HangsUntil = 0;
+        Directory.CrashAfterOperations = null;
+        Directory.FailAfterOperations = null;
+        Directory.IsFull = false;
         Start();
     }
 

@@ -33,7 +33,9 @@ internal sealed class SimulatedProcess : IReplicaIO
     public SimulatedProcess(
         SimulatedCluster cluster, SimulatedMember member, MemberDisk disk, ClusterIdentity identity, ulong incarnation)
     {
-        (_cluster, _member, _disk) = (cluster, member, disk);
+        _cluster = cluster;
+        _member = member;
+        _disk = disk;
         _writer = new LogWriter(cluster, member, this, disk);
         _partialSnapshots = new PartialSnapshotCache(disk);
         var plan = cluster.Plan;

@@ -63,7 +63,8 @@ internal static class ControlRun
         SingleThread.Claim();
         var clock = Stopwatch.StartNew();
         var scratch = Directory.CreateTempSubdirectory("controlplane-simulation-");
-        var (simulated, writeCount) = (TimeSpan.Zero, 0L);
+        var simulated = TimeSpan.Zero;
+        var writeCount = 0L;
         var print = 0UL;
         try
         {

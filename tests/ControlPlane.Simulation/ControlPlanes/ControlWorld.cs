@@ -335,7 +335,8 @@ internal sealed class ControlWorld
         var stall = TimeSpan.FromMilliseconds(_random.Between(1, millisecondsMax));
         var which = kind is { } one ? $" of {one.Kind}s" : "";
         Log($"a server's caches{which} stall for {stall.TotalSeconds:F1} s");
-        (line.StalledKind, line.StalledUntil) = (kind, _time.Elapsed + stall);
+        line.StalledKind = kind;
+        line.StalledUntil = _time.Elapsed + stall;
     }
 
     private Task PauseAsync(TimeSpan span) => _time.PauseAsync(span, CancellationToken.None);

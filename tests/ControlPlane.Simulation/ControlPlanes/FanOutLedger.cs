@@ -29,7 +29,9 @@ internal sealed class FanOutLedger
         string Writing(string outputs)
         {
             var job = JsonNode.Parse(jobSpec())!;
-            (job["completions"], job["parallelism"], job["ttlSecondsAfterFinished"]) = (1, 1, 0);
+            job["completions"] = 1;
+            job["parallelism"] = 1;
+            job["ttlSecondsAfterFinished"] = 0;
             job.Object("template", "metadata", "annotations")![SimulatedRuntime.MessageAnnotation] = outputs;
             return job.ToJsonString();
         }

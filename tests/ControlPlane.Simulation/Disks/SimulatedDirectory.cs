@@ -112,7 +112,8 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
             .Order(StringComparer.Ordinal).ToList();
         if (names.Count == 0) return null;
         FlushAll();
-        (_rottenName, _isLost) = (random.Pick(names), true);
+        _rottenName = random.Pick(names);
+        _isLost = true;
         _rotten = _seen[_rottenName];
         _seen.Remove(_rottenName);
         _durable.Remove(_rottenName);
@@ -131,7 +132,9 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         var name = isTail ? names.FindLast(IsSegment)! : random.NextBool(0.4)
             && names.FindLast(IsSnapshot) is { } newest ? newest : random.Pick(names);
         FlushAll();
-        (_rotten, _rottenName, _isLost) = (_seen[name], name, false);
+        _rotten = _seen[name];
+        _rottenName = name;
+        _isLost = false;
         return $"{name} {_rotten.Rot(random, isTail)}";
 
         static bool IsSegment(string file) => file.StartsWith("wal-", StringComparison.Ordinal);

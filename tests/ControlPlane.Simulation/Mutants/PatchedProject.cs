@@ -18,8 +18,11 @@ internal sealed class PatchedProject
     private readonly string _directory;
     private readonly List<string> _arguments;
 
-    private PatchedProject(string directory, List<string> arguments) =>
-        (_directory, _arguments) = (directory, arguments);
+    private PatchedProject(string directory, List<string> arguments)
+    {
+        _directory = directory;
+        _arguments = arguments;
+    }
 
     /// <summary>
     /// Gets the compiler arguments from MSBuild. The project must already be built, so that its references exist.

@@ -18,7 +18,8 @@ public sealed class HtmlLinksTests
         var bytes = Encoding.UTF8.GetBytes(page);
         for (var cut = 1; cut < bytes.Length; cut++)
         {
-            var (pipe, output) = (new Pipe(new(pauseWriterThreshold: 1, resumeWriterThreshold: 1)), new MemoryStream());
+            var pipe = new Pipe(new(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+            var output = new MemoryStream();
             var copying = new HtmlLinks(url => $"/p{url}").CopyAsync(pipe.Reader.AsStream(), output, default);
             await pipe.Writer.WriteAsync(bytes.AsMemory(0, cut));
             await pipe.Writer.WriteAsync(bytes.AsMemory(cut));

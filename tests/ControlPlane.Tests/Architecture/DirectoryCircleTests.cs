@@ -106,7 +106,8 @@ public sealed partial class DirectoryCircleTests
                 {
                     for (var last = 0; last < names.Length; last++)
                     {
-                        var (name, qualifier) = (names[last], string.Join('.', names[..last]));
+                        var name = names[last];
+                        var qualifier = string.Join('.', names[..last]);
                         var isOwn = last == 0 && homes[name].Contains(Directory);
                         if (isOwn || homes[name].FirstOrDefault(
                             home => home != Directory && Sees(home, qualifier)) is not { } other)

@@ -18,7 +18,8 @@ public sealed class AgeFileTests
     {
         Assert.SkipWhen(TestImage.FindBinary("age") is null, "age is not installed");
         using var scratch = new Scratch();
-        var (plain, key) = (new byte[size], AgeKeys.NewPrivate());
+        var plain = new byte[size];
+        var key = AgeKeys.NewPrivate();
         new Random(size).NextBytes(plain);
         File.WriteAllText(scratch["ours.key"], AgeKeys.FormatPrivate(key));
         File.WriteAllBytes(scratch["ours.age"], await EncryptAsync(plain, AgeKeys.NewPrivate(), key));

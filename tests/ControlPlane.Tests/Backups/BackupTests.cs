@@ -17,7 +17,7 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
     private static readonly string Recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(AgeKeys.NewPrivate()));
 
     private readonly Scratch _scratch = new();
-    private readonly FakeTimeProvider _time = new(new(2030, 1, 1, 0, 30, 0, TimeSpan.Zero));
+    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2030, 1, 1, 0, 30, 0, TimeSpan.Zero));
     private readonly Guid _cluster = Guid.NewGuid();
     private readonly List<string> _blobs = [];
     private byte[] _snapshot = [1];

@@ -20,7 +20,8 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
     [InlineData(3)]
     public async Task After_any_step_of_a_move_cleanup_deletes_only_the_volume_that_the_claim_does_not_have(int count)
     {
-        var (name, mover) = ($"v{count}", new VolumeSwitch(Objects));
+        var name = $"v{count}";
+        var mover = new VolumeSwitch(Objects);
         var claim = await Objects.CreateAsync<PersistentVolumeClaim>("default", Parse($$"""
             {"metadata": {"name": "{{name}}"}, "spec": {"volumeName": "{{name}}", "accessModes": ["ReadWriteOnce"],
               "resources": {"requests": {"storage": "1Gi"} } } }

@@ -65,7 +65,9 @@ public sealed class VolumeOperationTests : IDisposable
     [Fact]
     public async Task A_backup_is_copied_once_and_prunes_only_after_its_status_is_stored()
     {
-        var (item, time, steps) = (Backup("b"), new FakeTimeProvider(), new List<string>());
+        var item = Backup("b");
+        var time = new FakeTimeProvider();
+        var steps = new List<string>();
         var first = new VolumeOperation(item, _api, time, Stop) { OnRejected = _ => steps.Add("rejected") };
         var running = first.RunAsync(CopyAsync, _ => throw new IOException("the leader crashes"));
         await AdvanceUntilAsync(() => _api.AttemptedWrites.Count > 5);

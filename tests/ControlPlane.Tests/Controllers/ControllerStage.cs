@@ -48,7 +48,7 @@ internal sealed class ControllerStage : IScenarioTarget
 {
     private const string Namespace = "ns";
 
-    private readonly FakeTimeProvider _time = new(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
+    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
     private DateTimeOffset _start;
     private readonly TestApi _api;
     private readonly StringBuilder _seen = new();

@@ -38,7 +38,8 @@ public sealed class CredentialExpiryTests
             "POST", $"{Accounts}/robot/token", "spec: {expirationSeconds: 600}");
         client.DefaultRequestHeaders.Authorization = new("Bearer", issued.Text("status", "token"));
         client.DefaultRequestHeaders.Add("Origin", Board);
-        var (session, unused) = (login.Redeem(await LinkAsync())!, await LinkAsync());
+        var session = login.Redeem(await LinkAsync())!;
+        var unused = await LinkAsync();
         const string Events = "/hubs/events?kind=ServiceAccount&namespace=default";
         using var stream = new StreamReader(await client.GetStreamAsync(Events));
 

@@ -43,7 +43,8 @@ public sealed partial class DashboardPermissionTests
     [InlineData("apply")]
     public async Task Applying_needs_a_session_and_the_permission_to_write_in_that_namespace(string action)
     {
-        var (mine, theirs) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        var mine = await server.NewNamespaceAsync();
+        var theirs = await server.NewNamespaceAsync();
         await server.BindAsync(mine, mine, "ClusterRole", "edit");
         await server.BindAsync(mine, theirs, "ClusterRole", "view");
         using var stranger = new HttpClient { BaseAddress = new(_app.Urls.First()) };

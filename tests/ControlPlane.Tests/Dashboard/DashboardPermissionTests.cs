@@ -118,7 +118,8 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     [Fact]
     public async Task A_viewer_sees_only_valid_releases_of_their_own_namespace_and_cannot_roll_back()
     {
-        var (space, other) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        var space = await server.NewNamespaceAsync();
+        var other = await server.NewNamespaceAsync();
         await server.BindAsync(space, space, "ClusterRole", "view");
         await ReleaseAsync(other, "theirs", 1);
         string[] malformed = ["{", "[]", """{"number": 1, "number": 2}""", """{"user": "\ud800"}"""];
@@ -161,7 +162,8 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     [Fact]
     public async Task Pages_search_logs_and_the_shell_reveal_nothing_of_another_namespace()
     {
-        var (mine, theirs) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        var mine = await server.NewNamespaceAsync();
+        var theirs = await server.NewNamespaceAsync();
         var hidden = await CreateAsync("Pod", theirs, "app-hidden");
         await CreateAsync("Node", theirs, "app-hidden-node");
         await CreateAsync("Pod", mine, "app-visible");
@@ -196,7 +198,8 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     [Fact]
     public async Task Every_kind_has_a_list_that_shows_only_what_the_user_may_list()
     {
-        var (mine, theirs) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
+        var mine = await server.NewNamespaceAsync();
+        var theirs = await server.NewNamespaceAsync();
         foreach (var kind in (string[])["Pod", "Service"])
         {
             await CreateAsync(kind, theirs, "kept-hidden");

@@ -56,8 +56,9 @@ public sealed class DashboardTests
     {
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
         var keys = CertificateAuthority.Create(time.GetUtcNow()).DeriveKey;
-        var (one, other, stranger) = (new DashboardLogin(keys, time), new DashboardLogin(keys, time),
-            new DashboardLogin(CertificateAuthority.Create(time.GetUtcNow()).DeriveKey, time));
+        var one = new DashboardLogin(keys, time);
+        var other = new DashboardLogin(keys, time);
+        var stranger = new DashboardLogin(CertificateAuthority.Create(time.GetUtcNow()).DeriveKey, time);
         var session = one.Redeem(other.IssueAdministratorLink())!;
         Assert.NotNull(one.IdentityOf(session));
         Assert.NotNull(other.IdentityOf(session));
@@ -399,7 +400,8 @@ public sealed class DashboardTests
             app.Urls.Add("http://127.0.0.1:0");
             var login = new DashboardLogin(
                 CertificateAuthority.Create(DateTimeOffset.UtcNow).DeriveKey, TimeProvider.System);
-            var (api, stopping) = (new TestApi(), new CancellationTokenSource());
+            var api = new TestApi();
+            var stopping = new CancellationTokenSource();
             app.UseWebSockets();
             app.MapDashboard(
                 new(api, new NoLogs(), () => KindTable.Served, document => document.ToJsonString(),

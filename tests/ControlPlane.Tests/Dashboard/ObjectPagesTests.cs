@@ -116,7 +116,8 @@ public sealed class ObjectPagesTests
     [Fact]
     public void Usage_history_keeps_an_hour_and_marks_gaps()
     {
-        var (history, gap) = (UsageHistory.Empty, TimeSpan.FromSeconds(20));
+        var history = UsageHistory.Empty;
+        var gap = TimeSpan.FromSeconds(20);
         var latest = new Dictionary<ResourceKey, ComputeAmounts> { [new(Node.Resource, null, "n")] = new(1, 1, 0) };
         foreach (var second in Enumerable.Range(0, 1000).Select(step => 5 * step).Append(5100))
         {
@@ -146,7 +147,8 @@ public sealed class ObjectPagesTests
     private ResourceObject Add(string kind, string name, string fields)
     {
         Assert.True(KindTable.Served.TryFindByUserInput(kind, out var resource));
-        var (place, uid) = (resource.IsNamespaced ? "ns" : null, $"{kind}-{name}");
+        var place = resource.IsNamespaced ? "ns" : null;
+        var uid = $"{kind}-{name}";
         var json = $"{{'metadata':{{'name':'{name}','namespace':'{place}','uid':'{uid}'}},{fields}}}";
         _objects.Add(new(resource, place, name, uid, 1, System.Text.Encoding.UTF8.GetBytes(json.Replace('\'', '"'))));
         return _objects[^1];

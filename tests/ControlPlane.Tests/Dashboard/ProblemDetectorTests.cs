@@ -95,7 +95,8 @@ public sealed class ProblemDetectorTests
     [Fact]
     public void Owner_cycles_are_tolerated()
     {
-        var (one, other) = (Set("one"), Set("other"));
+        var one = Set("one");
+        var other = Set("other");
         Own(one, by: other);
         Own(other, by: one);
         var self = Set("self");

@@ -105,8 +105,10 @@ public sealed class ProblemKindsTests
     public void Webhook_failures_date_from_the_first_one_and_end_with_a_success_or_after_ten_minutes()
     {
         var time = new FakeTimeProvider();
-        var (failures, start) = (new WebhookFailures(time), time.GetUtcNow());
-        var (one, other) = (new WebhookId(default, "1", "one"), new WebhookId(default, "1", "other"));
+        var failures = new WebhookFailures(time);
+        var start = time.GetUtcNow();
+        var one = new WebhookId(default, "1", "one");
+        var other = new WebhookId(default, "1", "other");
         failures.Record(one, "first");
         time.Advance(TimeSpan.FromMinutes(9));
         failures.Record(one, "second");

@@ -12,7 +12,8 @@ public sealed class SectionTextTests
         Gen.Int[0, 6].Select(line => $"{line}").Array[0, 8].Select(lines => string.Join('\n', lines)).Array[1, 10]
             .ForAll(texts =>
             {
-                var (section, seen) = (new SectionText("s"), new List<string>());
+                var section = new SectionText("s");
+                var seen = new List<string>();
                 foreach (var text in texts)
                 {
                     foreach (var step in section.StepsTo(text.Split('\n')).Split('\n')[..^1])

@@ -117,7 +117,8 @@ public sealed class AppReleaserTests
         public Action<ResourceKey> AfterWrite { get; set; } = _ => { };
 
         public AppReleaser Releaser =>
-            new(new(Client, "ns", "shop"), null!, "dana", TextWriter.Null, TextWriter.Null, TimeSpan.FromSeconds(20));
+            new(new AppStore(Client, "ns", "shop"), null!, "dana", TextWriter.Null, TextWriter.Null,
+                TimeSpan.FromSeconds(20));
 
         public static AppVersion VersionOf(string image, string worker) =>
             new("shop", "ns", image, new Dictionary<string, string> { ["web"] = "serve", [worker] = "work" }, 8080)

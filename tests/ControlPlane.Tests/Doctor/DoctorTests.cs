@@ -65,6 +65,6 @@ public sealed class DoctorTests
         SurveyedNode Node(int number) => new(JsonNode.Parse($$$"""
             {"metadata":{"name":"n{{{number}}}"},"spec":{"podCIDR":"10.244.{{{number}}}.0/24"},
             "status":{"nodeInfo":{"kubeletVersion":"v0.2.0"},"conditions":[{"type":"Ready","status":"True"}]}}
-            """)!.AsObject(), new($"node n{number}", new(Healthy, Now.AddSeconds(-10), Now)), changed);
+            """)!.AsObject(), new Surveyed($"node n{number}", new Scrape(Healthy, Now.AddSeconds(-10), Now)), changed);
     }
 }

@@ -21,14 +21,15 @@ internal sealed class TestEndpoint : IAsyncDisposable
 
     private TestEndpoint(LocalStore store, EtcdHost host)
     {
-        (Store, _host) = (store, host);
+        Store = store;
+        _host = host;
         _channel = GrpcChannel.ForAddress(host.Url, new GrpcChannelOptions { MaxReceiveMessageSize = null });
-        (Keys, Watches, Leases) =
-            (new KV.KVClient(_channel), new ControlPlane.Etcd.Protocol.Watch.WatchClient(_channel),
-                new Lease.LeaseClient(_channel));
-        (Cluster, Maintenance, Auth) =
-            (new Cluster.ClusterClient(_channel), new Maintenance.MaintenanceClient(_channel),
-                new Auth.AuthClient(_channel));
+        Keys = new KV.KVClient(_channel);
+        Watches = new ControlPlane.Etcd.Protocol.Watch.WatchClient(_channel);
+        Leases = new Lease.LeaseClient(_channel);
+        Cluster = new Cluster.ClusterClient(_channel);
+        Maintenance = new Maintenance.MaintenanceClient(_channel);
+        Auth = new Auth.AuthClient(_channel);
     }
 
     public LocalStore Store { get; }

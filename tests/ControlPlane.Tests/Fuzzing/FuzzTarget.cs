@@ -61,7 +61,8 @@ internal sealed record FuzzTarget(
                 Encoding.ASCII.GetBytes($"{Octal(sum, 6)}\0").CopyTo(input, at + 148);
             }
 
-            var (reader, buffer) = (new LayerReader(new MemoryStream(input)), new byte[BlockBytes]);
+            var reader = new LayerReader(new MemoryStream(input));
+            var buffer = new byte[BlockBytes];
             while (reader.Next() is { } entry) Assert.InRange(reader.Read(buffer), 0, entry.SizeBytes);
             return true;
         }, error => error is InvalidDataException);

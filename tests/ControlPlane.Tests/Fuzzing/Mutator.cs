@@ -30,7 +30,8 @@ internal sealed class Mutator(int seed, IReadOnlyList<byte[]> samples, IEnumerab
 
     private byte[] Edit(byte[] input)
     {
-        var (at, token) = (_random.Next(input.Length + 1), Pick(_tokens));
+        var at = _random.Next(input.Length + 1);
+        var token = Pick(_tokens);
         // Prefer content to padding, which is most of a tar archive.
         for (var tries = 0; tries < 8 && input.ElementAtOrDefault(at) == 0; tries++) at = _random.Next(input.Length);
         var length = Math.Min(input.Length - at, 1 + _random.Next(1 << _random.Next(7)));

@@ -26,7 +26,9 @@ public sealed class ParserFuzzTests
         var target = FuzzTarget.Named(parser);
         Assert.All(target.Samples, sample => Assert.True(target.Parse([.. sample]), Show(sample)));
         var mutator = new Mutator((int)PropertyTest.Seed, target.Samples, target.Tokens);
-        var (crashes, accepted, current) = (new List<(Exception Error, byte[] Input)>(), 0, target.Samples[0]);
+        var crashes = new List<(Exception Error, byte[] Input)>();
+        var accepted = 0;
+        var current = target.Samples[0];
         var worker = new Thread(Run) { IsBackground = true };
         worker.Start();
         for (var before = current; !worker.Join(HangTimeout); before = current)

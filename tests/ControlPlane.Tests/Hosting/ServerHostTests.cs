@@ -12,7 +12,8 @@ public sealed class ServerHostTests
     public async Task A_server_without_the_flag_of_the_Service_range_has_the_cluster_IP_in_its_certificate()
     {
         using var scratch = new Scratch();
-        var (log, token) = (new ConsoleLog(TextWriter.Null), TestContext.Current.CancellationToken);
+        var log = new ConsoleLog(TextWriter.Null);
+        var token = TestContext.Current.CancellationToken;
         var given = new Settings(ServerFlags.Table)
             .With(ServerFlags.Name, "s1").With(ServerFlags.Data, scratch["s1"]).With(ServerFlags.Listen, "127.0.0.1:0");
         var settings = new ServerSettings(given);

@@ -15,7 +15,8 @@ public sealed class SmallHeapGcTests
     public void Budgets_grow_with_the_live_size_and_a_large_or_slow_heap_is_not_compacted(
         long liveMiB, long survivedMiB, long heapMiB, int lastPauseMilliseconds, int? generation)
     {
-        var (pacer, end) = (new SmallHeapGc(), TimeSpan.FromMilliseconds(lastPauseMilliseconds));
+        var pacer = new SmallHeapGc();
+        var end = TimeSpan.FromMilliseconds(lastPauseMilliseconds);
         pacer.OnCollected(2, liveMiB << 20, TimeSpan.Zero, end);
         pacer.OnCollected(0, survivedMiB << 20, end, end);
         Assert.Equal(generation, pacer.DueGeneration(heapMiB << 20, TimeSpan.FromSeconds(1)));

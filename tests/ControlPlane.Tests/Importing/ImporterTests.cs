@@ -22,7 +22,8 @@ public sealed class ImporterTests
     [MemberData(nameof(Files))]
     public void A_file_yields_its_golden_manifests_and_the_server_accepts_them(string file)
     {
-        var (result, golden) = (Import(Read(file)), Path.Combine(Home, Path.ChangeExtension(file, "golden")));
+        var result = Import(Read(file));
+        var golden = Path.Combine(Home, Path.ChangeExtension(file, "golden"));
         Assert.Empty(result.Errors);
         var actual = string.Concat(result.Warnings.Distinct().Select(line => $"# {line}\n")) + result.Yaml;
         if (Environment.GetEnvironmentVariable("UPDATE_GOLDEN") == "1") File.WriteAllText(golden, actual);
@@ -38,13 +39,19 @@ public sealed class ImporterTests
     [MemberData(nameof(Files))]
     public void Every_value_affects_the_manifests_or_is_named_and_so_is_every_unknown_field(string file)
     {
-        var (document, silent) = (Read(file), new List<string>());
+        var document = Read(file);
+        var silent = new List<string>();
         var original = Import(document).Yaml;
         foreach (var node in Below(document).Where(node => node is not JsonArray).ToList())
         {
             var path = node.GetPath().Replace("['", ".").Replace("']", "").TrimStart('$', '.');
             JsonNode changed = $"{node}" switch { "true" => "false", "false" => "true", var text => $"{text}1" };
-            if (node is JsonObject) ((changed = node.DeepClone())["novel"], path) = ("1", $"{path}.novel");
+            if (node is JsonObject)
+            {
+                (changed = node.DeepClone())["novel"] = "1";
+                path = $"{path}.novel";
+            }
+
             var result = ImportWith(document, node, changed);
             var isNamed = result.Warnings.SelectMany(line => line.Split([": ", ", "], StringSplitOptions.None))
                 .Any(named => named == path || path.StartsWith($"{named}.") || path.StartsWith($"{named}["));
@@ -74,7 +81,8 @@ public sealed class ImporterTests
     public void Values_reach_the_process_unchanged()
     {
         string[] parts = ["$", "$(HOST)", "(", "'", "\"", "\n", "\n---\n", ": ", " #", " ", "\t", "\r", "\\", "\u2028"];
-        var (random, known) = (new Random(1), new Dictionary<string, string> { ["HOST"] = "expanded" });
+        var random = new Random(1);
+        var known = new Dictionary<string, string> { ["HOST"] = "expanded" };
         for (var round = 0; round < 200; round++)
         {
             var text = string.Concat(random.GetItems(parts, random.Next(1, 6)));

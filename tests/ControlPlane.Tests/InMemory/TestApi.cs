@@ -68,7 +68,8 @@ internal sealed class TestApi : FaultInjectingClient
         var request = new WriteRequest(Caller.Server, FieldValidation.Strict, DryRun: true, []);
         var pipeline = new ApiPipeline(
             _store, KindTable.Served, TimeProvider.System, new SequentialIds(), new(), NullLogger.Instance);
-        (document["apiVersion"], document["kind"]) = (resource.Kind.ApiVersion, resource.Kind.Kind);
+        document["apiVersion"] = resource.Kind.ApiVersion;
+        document["kind"] = resource.Kind.Kind;
         await pipeline.CreateAsync(resource, "default", () => document.DeepClone().AsObject(), request, default);
         return request.Warnings;
     }

@@ -116,8 +116,10 @@ public sealed class IngressProxyTests : IAsyncDisposable
         using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(
             $"https://{await ListenAsync(hasTls: true)}{Target}",
             new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }));
-        (request.Version, request.VersionPolicy) = (HttpVersion.Version20, HttpVersionPolicy.RequestVersionExact);
-        (request.Headers.Host, request.Content) = ("a.test", new StringContent("order"));
+        request.Version = HttpVersion.Version20;
+        request.VersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        request.Headers.Host = "a.test";
+        request.Content = new StringContent("order");
         request.Headers.Add("X-Forwarded-Proto", "forged");
         using var response = await _http.SendAsync(request, Token);
         Assert.Equal($"{Target} a.test https order", await response.Content.ReadAsStringAsync(Token));
@@ -286,12 +288,13 @@ public sealed class IngressProxyTests : IAsyncDisposable
     internal static IngressRoutes RoutesTo(params EndpointSlice[] pods) =>
         new(IngressClaims.ByAge([IngressOf("one", null, "/", 1)]), [ServiceOf("one", 1)], pods);
 
-    private static IngressBackend BackendOf(int id) => new(Service: new($"s{id}", new(Number: 80)));
+    private static IngressBackend BackendOf(int id) =>
+        new(Service: new IngressServiceBackend($"s{id}", new IngressServicePort(Number: 80)));
 
     internal static IngressView IngressOf(
         string @namespace, string? host, string path, int id, string type = "Prefix")
     {
-        IngressRule rule = new(host, new(Paths: [new(path, type, BackendOf(id))]));
+        IngressRule rule = new(host, new IngressHttpRule(Paths: [new(path, type, BackendOf(id))]));
         IngressSpec spec = new(Tls: [new(null, "tls")], Rules: [rule]);
         return new() { Metadata = new() { Namespace = @namespace }, Spec = spec };
     }

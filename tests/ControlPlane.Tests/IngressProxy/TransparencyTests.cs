@@ -288,7 +288,8 @@ public sealed class TransparencyTests : IAsyncDisposable
     public async Task A_successor_that_cannot_copy_the_socket_is_ready_first_and_listens_once_the_port_is_free()
     {
         var (client, pod, _) = await _proxy.ForwardAsync($"{Get}\r\n");
-        var (address, isReady) = (_proxy.Listener.Address, false);
+        var address = _proxy.Listener.Address;
+        var isReady = false;
         var listening = LegacyProxy.ListenOnceFreeAsync(address, () => isReady = true, TimeProvider.System, Token);
         Assert.True(isReady);
         Assert.False(listening.IsCompleted);

@@ -39,7 +39,8 @@ public sealed class AtomicFileTests : IDisposable
     [Fact]
     public void Only_a_secret_follows_a_symbolic_link_and_it_is_private()
     {
-        var (link, target) = (_scratch["link"], _scratch["volume/key"]);
+        var link = _scratch["link"];
+        var target = _scratch["volume/key"];
         File.CreateSymbolicLink(link, target);
         AtomicFile.WriteSecret(link, "secret");
         AtomicFile.Write(link, "other", AtomicFile.WorldReadable, Durability.ProcessCrash);

@@ -15,7 +15,8 @@ public sealed class TaskSupervisorTests
     public async Task A_failing_task_backs_off_and_is_counted_each_time_but_logged_once()
     {
         await using var tasks = Create();
-        var (origin, starts) = (_time.GetUtcNow(), new List<double>());
+        var origin = _time.GetUtcNow();
+        var starts = new List<double>();
         tasks.Run("test-backoff", _ =>
         {
             starts.Add((_time.GetUtcNow() - origin).TotalSeconds);
@@ -65,7 +66,8 @@ public sealed class TaskSupervisorTests
     [Fact]
     public async Task Disposal_waits_for_the_tasks_and_their_cancellation_is_no_failure()
     {
-        var (tasks, cleanup) = (Create(), new TaskCompletionSource());
+        var tasks = Create();
+        var cleanup = new TaskCompletionSource();
         tasks.RunCritical("test-canceled", new TaskCompletionSource().Task.WaitAsync);
         tasks.Run("test-slow", _ => cleanup.Task);
         await tasks.CancelAsync();

@@ -12,7 +12,8 @@ public sealed class ManifestTextTests
     [Fact]
     public void Values_keep_their_type_unless_they_are_quoted()
     {
-        var (port, names) = (80, new[] { "a", "b" });
+        var port = 80;
+        var names = new[] { "a", "b" };
         var manifest = Manifest.Of<Pod>($$"""
             spec:
               count: {{port}}

@@ -14,7 +14,8 @@ public sealed class PluginObjectsTests
     [Fact]
     public async Task A_new_version_does_not_restore_view_access_that_was_withdrawn()
     {
-        var (api, stop) = (new TestApi(), TestContext.Current.CancellationToken);
+        var api = new TestApi();
+        var stop = TestContext.Current.CancellationToken;
         var key = new ResourceKey(ClusterRole.Resource, null, (await AddAsync())!);
         Assert.Equal(key.Name, await AddAsync());
         await api.PatchAsync(

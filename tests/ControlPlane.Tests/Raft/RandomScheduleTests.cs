@@ -30,7 +30,8 @@ public sealed class RandomScheduleTests
 
         public Play(int seed)
         {
-            (_seed, _random) = (seed, new Random(seed));
+            _seed = seed;
+            _random = new Random(seed);
             Do("cluster 3");
             Do("join 4 5");
         }

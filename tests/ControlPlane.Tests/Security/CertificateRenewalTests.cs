@@ -32,7 +32,8 @@ public sealed class CertificateRenewalTests : IDisposable
     public async Task Every_open_port_presents_the_renewed_certificate()
     {
         var identity = PkiDirectory.OpenOrCreate(_directory, ["known.example"], _time);
-        var (anyPort, trust) = (new IPEndPoint(IPAddress.Loopback, 0), identity.Trust);
+        var anyPort = new IPEndPoint(IPAddress.Loopback, 0);
+        var trust = identity.Trust;
         await using var api = await ApiServerHost.StartAsync(
             new() { Listen = [anyPort], ServerCertificate = identity.Certificate, ClientTrust = trust },
             new LocalStore(), CancellationToken.None);
@@ -42,7 +43,8 @@ public sealed class CertificateRenewalTests : IDisposable
         await using var members = await HostGroup.StartAsync(
             1, options => options with { Tls = new PeerTls(identity.Certificate, trust) });
         int[] ports = [api.Addresses[0].Port, etcd.Url.Port, IPEndPoint.Parse(members.Options(0).PeerListen!).Port];
-        var (old, oldAdmin) = (identity.Certificate.Current, identity.Admin);
+        var old = identity.Certificate.Current;
+        var oldAdmin = identity.Admin;
         foreach (var port in ports) Assert.Equal(old.Thumbprint, (await PresentedAsync(port, identity)).Thumbprint);
 
         var notices = new List<string>();

@@ -252,7 +252,8 @@ public sealed class JoiningTests : IAsyncLifetime
     public async Task A_stream_is_not_dialed_during_an_outage_until_the_API_reaches_a_server()
     {
         await JoinAsync("agent", "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
-        var (directory, down) = (Path.Combine(_directory, "agent"), $"127.0.0.1:{Scratch.FreePorts(1)[0]}");
+        var directory = Path.Combine(_directory, "agent");
+        var down = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         await using var connector = new AgentConnector(
             NodeCredentials.Open(directory, new("worker-1"), $"https://{down}", _time)!, NullLogger.Instance);
         var api = connector.Client.Connection;

@@ -2,8 +2,11 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using ControlPlane.Harness;
+using ControlPlane.Replica;
+using ControlPlane.Replica.Messages;
 using ControlPlane.Replica.Peers;
 using ControlPlane.Server.Security;
+using ControlPlane.Wal.Members;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Security;
@@ -19,7 +22,8 @@ public sealed class MissedRotationTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         PeerConnector ConnectorOf(PkiDirectory own) =>
-            new(new(Guid.Empty, 0, "s1"), new("s1", 0, 0), "", new(own.Certificate, current.Trust), null);
+            new(new MemberIdentity(Guid.Empty, 0, "s1"), new PeerInfo("s1", 0, 0), "",
+                new PeerTls(own.Certificate, current.Trust), null);
 
         var dialing = ConnectorOf(retired)
             .ConnectAsync($"{listener.LocalEndpoint}", default, ConnectionKind.Join, default);

@@ -56,7 +56,8 @@ public sealed class PkiDirectoryTests : IDisposable
     public void Revoking_a_name_covers_its_earlier_certificates_only_and_survives_a_restart()
     {
         var pki = Open();
-        var (earlier, other) = (pki.IssueNode(new("a")), pki.IssueNode(new("b")));
+        var earlier = pki.IssueNode(new("a"));
+        var other = pki.IssueNode(new("b"));
         pki.Revoke([pki.Revoked.EntryForUser("system:node:a")]);
         var later = pki.IssueNode(new("a"));
         pki = Open();
@@ -73,7 +74,8 @@ public sealed class PkiDirectoryTests : IDisposable
         var copied = new RenewableCertificate(pki.Server.ToCertificate());
         await using var group = await HostGroup.StartAsync(3, options => options with
         {
-            Tls = options.Name == "s2" ? new(copied, new(pki.Authority)) : new(pki.PeerCertificate, pki.Trust),
+            Tls = options.Name == "s2" ? new(copied, new CertificateTrust(pki.Authority)) : new(pki.PeerCertificate,
+                pki.Trust),
         });
         await group.PutCommittedAsync(await group.LeaderAsync(), "a", "1");
         await group.UntilAsync("the write", () => HostGroup.Value(group[2].Latest, "a") == "1");
@@ -90,9 +92,12 @@ public sealed class PkiDirectoryTests : IDisposable
     public void Old_credentials_work_until_retirement_across_a_restart_at_each_step()
     {
         var pki = Open();
-        var (old, link, key) = (pki.Admin, pki.Dashboard.IssueAdministratorLink(), EncryptionKey.Generate());
+        var old = pki.Admin;
+        var link = pki.Dashboard.IssueAdministratorLink();
+        var key = EncryptionKey.Generate();
         var session = pki.Dashboard.Redeem(link)!;
-        var (first, next) = (pki.Keys, pki.Keys.Active.WithNewAuthority(Now) with { EncryptionKeyId = key.Id });
+        var first = pki.Keys;
+        var next = pki.Keys.Active.WithNewAuthority(Now) with { EncryptionKeyId = key.Id };
         Assert.True(pki.TryReplace(first, first.Prepare(next), [key]));
         Assert.False(pki.TryReplace(first, first.Retire(), []));
 
@@ -129,7 +134,8 @@ public sealed class PkiDirectoryTests : IDisposable
     public void A_delivery_needs_both_the_recipient_process_and_the_ca_key()
     {
         using KeyDelivery recipient = new(), restarted = new();
-        var (shared, foreign) = (CertificateAuthority.Create(Now), CertificateAuthority.Create(Now));
+        var shared = CertificateAuthority.Create(Now);
+        var foreign = CertificateAuthority.Create(Now);
         var delivery = KeyDelivery.Seal(new() { ["a"] = 1 }, recipient.PublicKey, shared);
         Assert.Equal("""{"a":1}""", recipient.Open(delivery, shared)!.ToJsonString());
         Assert.Throws<InvalidDataException>(() => restarted.Open(delivery, shared));

@@ -73,7 +73,8 @@ public sealed class HistoryArchiveTests : IDisposable
     public void A_compaction_frees_files_and_an_earlier_view_reports_it()
     {
         _archive.Drain(_state);
-        var (earlier, fileCount) = (_state.View, _archive.Files.Count);
+        var earlier = _state.View;
+        var fileCount = _archive.Files.Count;
         _state.Apply(new Compact(new Revision(301)));
         _archive.Drain(_state);
         Assert.InRange(_archive.Files.Count, 1, fileCount / 2);

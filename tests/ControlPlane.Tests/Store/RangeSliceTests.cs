@@ -13,7 +13,8 @@ public sealed class RangeSliceTests
     [Fact]
     public void Slices_of_any_two_revisions_agree_with_a_scan()
     {
-        var (random, trees) = (new Random(1), new List<RecordTree> { default });
+        var random = new Random(1);
+        var trees = new List<RecordTree> { default };
         for (var revision = 1; revision < 300; revision++)
         {
             var tree = trees[^1];
@@ -24,8 +25,10 @@ public sealed class RangeSliceTests
             }
 
             trees.Add(tree);
-            var (start, end) = (KeyOf(random.Next(1000)), KeyOf(random.Next(2100)));
-            var (from, to) = (trees[random.Next(trees.Count)], trees[^random.Next(1, 3)]);
+            var start = KeyOf(random.Next(1000));
+            var end = KeyOf(random.Next(2100));
+            var from = trees[random.Next(trees.Count)];
+            var to = trees[^random.Next(1, 3)];
             List<Record> before = [.. from.Range(start, end)], after = [.. to.Range(start, end)];
             var changes = new RangeSlice(to, start, end).ChangesFrom(new(from, start, end)).ToList();
             Assert.True(before.Except(after).SequenceEqual(changes.Select(one => one.Before).OfType<Record>()));
@@ -41,7 +44,8 @@ public sealed class RangeSliceTests
     [InlineData(50_000)]
     public void Finding_and_guarding_against_one_change_reads_few_keys(int count)
     {
-        var (start, end) = (KeyOf(10), KeyOf(count - 10));
+        var start = KeyOf(10);
+        var end = KeyOf(count - 10);
         var before = RecordTree.FromSorted(Enumerable.Range(0, count).Select(number => RecordOf(number, 1)));
         var after = before.Put(RecordOf(count / 2, 2), out _).Remove(KeyOf(0), out _);
         _keyReads = 0;
@@ -57,7 +61,8 @@ public sealed class RangeSliceTests
     private static byte[] KeyOf(int number) => Keys.Bytes($"{number:d6}").ToArray();
 
     private Record RecordOf(int number, long revision) =>
-        new(new CountedKey(KeyOf(number), this).Memory, default, new(1), new(revision), 1, LeaseId.None);
+        new(new CountedKey(KeyOf(number), this).Memory, default, new Revision(1), new Revision(revision), 1,
+            LeaseId.None);
 
     private sealed class CountedKey(byte[] bytes, RangeSliceTests test) : MemoryManager<byte>
     {

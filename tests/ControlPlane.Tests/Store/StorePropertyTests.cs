@@ -242,7 +242,8 @@ public sealed class StorePropertyTests
 
     private static void RequireSameRange(Random random, int keyCount, StoreModel model, StoreView view)
     {
-        var (start, end) = (Key(random, keyCount), Key(random, keyCount));
+        var start = Key(random, keyCount);
+        var end = Key(random, keyCount);
         var expected = model.At(model.Revision).Values
             .Where(
                 record => string.CompareOrdinal(Text(record.Key), start) >= 0
@@ -302,7 +303,8 @@ public sealed class StorePropertyTests
     private static void RequireChangesOf(long revision, StoreModel model, StoreView view)
     {
         var read = Assert.IsType<ChangesOutcome.Read>(view.ReadChanges(new Revision(revision - 1), 1));
-        var (before, after) = (model.At(revision - 1), model.At(revision));
+        var before = model.At(revision - 1);
+        var after = model.At(revision);
         var expected = before.Keys.Union(after.Keys)
             .Where(key => before.GetValueOrDefault(key)?.Modified != after.GetValueOrDefault(key)?.Modified);
         Assert.Equal(

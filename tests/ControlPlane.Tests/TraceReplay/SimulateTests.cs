@@ -118,7 +118,8 @@ public sealed class SimulateTests : IDisposable
 
     private Task<int> RunAsync(string[] nodes, string[] pods, params string[] more)
     {
-        var (nodesPath, podsPath) = (Path.Combine(_directory, "nodes.csv"), Path.Combine(_directory, "pods.csv"));
+        var nodesPath = Path.Combine(_directory, "nodes.csv");
+        var podsPath = Path.Combine(_directory, "pods.csv");
         File.WriteAllLines(nodesPath, nodes);
         File.WriteAllLines(podsPath, pods);
         var terminal = new Terminal(_out, _error, new StringReader(""));

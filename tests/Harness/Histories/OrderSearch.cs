@@ -20,7 +20,8 @@ internal sealed class OrderSearch
 
     public OrderSearch(IReadOnlyList<Call> calls, ISpecification specification)
     {
-        (_calls, _specification) = (calls, specification);
+        _calls = calls;
+        _specification = specification;
         _next = new int[(2 * calls.Count) + 2];
         _previous = new int[(2 * calls.Count) + 2];
         Link();
@@ -39,7 +40,8 @@ internal sealed class OrderSearch
                 // This response's call must take effect before any call that starts later, but it cannot. Backtrack and
                 // try the next call.
                 if (!_taken.TryPop(out var last)) return false;
-                (node, state) = (InvocationOf(last.Call), last.State);
+                node = InvocationOf(last.Call);
+                state = last.State;
                 sum ^= WordOf(last.Call);
                 PutBack(last.Call);
                 node = _next[node];
@@ -106,11 +108,13 @@ internal sealed class OrderSearch
         var last = Head;
         foreach (var node in nodes)
         {
-            (_next[last], _previous[node]) = (node, last);
+            _next[last] = node;
+            _previous[node] = last;
             last = node;
         }
 
-        (_next[last], _previous[Head]) = (Head, last);
+        _next[last] = Head;
+        _previous[Head] = last;
     }
 
     private void TakeOut(int call)

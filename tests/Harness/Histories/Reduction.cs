@@ -30,7 +30,8 @@ internal static class Reduction
     {
         var times = calls.Select(call => call.ReturnedMicroseconds)
             .Where(time => time != Call.Never).Distinct().Order().ToList();
-        var (first, last) = (0, times.Count - 1);
+        var first = 0;
+        var last = times.Count - 1;
         while (first < last)
         {
             var middle = (first + last) / 2;

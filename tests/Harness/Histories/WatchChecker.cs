@@ -29,7 +29,9 @@ public static class WatchChecker
 
         public Walk(WatchRecord watch, ChangeHistory history, long compactedRevision)
         {
-            (_watch, _history, _compactedRevision) = (watch, history, compactedRevision);
+            _watch = watch;
+            _history = history;
+            _compactedRevision = compactedRevision;
             _expected =
                 [.. history.Changes.Where(change => change.Key.StartsWith(watch.KeyPrefix, StringComparison.Ordinal))];
             Seek(watch.FromRevision);

@@ -27,7 +27,8 @@ public sealed class WatchCoverage
                     break;
                 case Receipt.Compacted(var floor):
                     yield return new(from, through);
-                    (from, through) = (floor, floor - 1);
+                    from = floor;
+                    through = floor - 1;
                     break;
             }
         }

@@ -161,7 +161,8 @@ internal sealed class LayerWriter : IDisposable
 
     private void Copy(LayerReader archive, SafeFileHandle file, SparseSegment segment, bool isSparse)
     {
-        var (at, end) = (segment.Offset, segment.Offset + segment.Length);
+        var at = segment.Offset;
+        var end = segment.Offset + segment.Length;
         for (int count; (count = archive.Read(_buffer.AsSpan(0, (int)Math.Min(_buffer.Length, end - at)))) > 0;)
         {
             if (isSparse) WriteSparse(file, _buffer.AsSpan(0, count), at);
@@ -317,7 +318,8 @@ internal sealed class LayerWriter : IDisposable
 
         var handle = Handle(opened, directory, "open");
         _open?.Dispose();
-        (_openName, _open) = (directory, handle);
+        _openName = directory;
+        _open = handle;
         return handle;
     }
 

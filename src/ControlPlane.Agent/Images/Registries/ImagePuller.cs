@@ -71,7 +71,8 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
             }
 
             var bytes = await repository.GetManifestAsync(version, cancellationToken);
-            var (parsed, found) = (ImageManifest.Parse(bytes), ContentDigest.Of(bytes));
+            var parsed = ImageManifest.Parse(bytes);
+            var found = ContentDigest.Of(bytes);
             if (_manifests.Count >= CachedManifestsMax) _manifests.Clear();
             if (bytes.Length <= CachedManifestSizeMaxBytes)
             {

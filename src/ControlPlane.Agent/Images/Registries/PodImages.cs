@@ -132,7 +132,8 @@ internal sealed class PodImages(
         try
         {
             // Checked here, because this node may have cached the image for a pod of its own namespace.
-            var (name, own) = (ImageReference.Parse(text), $"{pod.Metadata.Namespace}/");
+            var name = ImageReference.Parse(text);
+            var own = $"{pod.Metadata.Namespace}/";
             return name.Registry != ImageTag.RegistryHost || name.Repository.StartsWith(own, StringComparison.Ordinal)
                 ? name
                 : throw new FormatException($"the image \"{text}\" is not in the pod's namespace; push it to "

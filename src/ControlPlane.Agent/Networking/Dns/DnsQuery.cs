@@ -117,7 +117,8 @@ internal sealed record DnsQuery(string Name, RecordType Type, byte[] Head)
         var hasSoa = (flags & IsTruncated) == 0 && authority is var (zone, soa)
             && TryAppend(DnsRecord.Encode(zone), soa);
         byte[] response = [.. bytes, .. opt];
-        (response[2], response[3]) = ((byte)flags, (byte)(RecursionAvailable | (int)code & 15));
+        response[2] = (byte)flags;
+        response[3] = (byte)(RecursionAvailable | (int)code & 15);
         ReadOnlySpan<int> counts = [Head.Length > HeaderBytes ? 1 : 0, count, hasSoa ? 1 : 0, opt.Length > 0 ? 1 : 0];
         for (var section = 0; section < counts.Length; section++)
         {

@@ -60,7 +60,8 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         ClusterZone names, DnsQuery question, int sizeMaxBytes, CancellationToken cancellationToken)
     {
         // Stub resolvers do not follow CNAMEs themselves.
-        var (records, aliases) = (names.Find(question.Name), new List<DnsRecord>());
+        var records = names.Find(question.Name);
+        var aliases = new List<DnsRecord>();
         while (question.Type is not (RecordType.Cname or RecordType.Any) && aliases.Count < AliasesMax
             && records?.FirstOrDefault() is { Type: RecordType.Cname, Target: { } target } alias)
         {

@@ -53,7 +53,9 @@ internal sealed record DnsResponse(DnsResponseCode Code, bool IsTruncated, List<
 
     private static bool TryReadName(byte[] message, ref int at, List<byte> into)
     {
-        var (next, isBehindPointer, start) = (at, false, into.Count);
+        var next = at;
+        var isBehindPointer = false;
+        var start = into.Count;
         while (next < message.Length && into.Count - start < NameBytesMax)
         {
             int length = message[next];
@@ -64,7 +66,8 @@ internal sealed record DnsResponse(DnsResponseCode Code, bool IsTruncated, List<
                 var target = (length & 0x3f) << 8 | message[next + 1];
                 if (target >= next) return false;
                 if (!isBehindPointer) at = next + 2;
-                (next, isBehindPointer) = (target, true);
+                next = target;
+                isBehindPointer = true;
                 continue;
             }
 

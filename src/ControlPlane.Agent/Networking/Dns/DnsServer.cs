@@ -33,7 +33,8 @@ internal sealed class DnsServer : IAsyncDisposable
         _datagrams = Bind(SocketType.Dgram, ProtocolType.Udp, udpPort);
         _connections = Bind(SocketType.Stream, ProtocolType.Tcp, tcpPort);
         _connections.Listen();
-        (Udp, Tcp) = ((IPEndPoint)_datagrams.LocalEndPoint!, (IPEndPoint)_connections.LocalEndPoint!);
+        Udp = (IPEndPoint)_datagrams.LocalEndPoint!;
+        Tcp = (IPEndPoint)_connections.LocalEndPoint!;
         _serving = Task.WhenAll(
             _limiter.AcceptLoopAsync(ReceiveDatagramAsync), _limiter.AcceptLoopAsync(AcceptConnectionAsync));
     }

@@ -64,7 +64,8 @@ internal sealed class NetlinkSocket : IDisposable
     public List<byte[]> Send()
     {
         var batch = _batch.ToArray();
-        var (first, purposes) = (_first, _purposes.ToArray());
+        var first = _first;
+        var purposes = _purposes.ToArray();
         _first += (uint)purposes.Length;
         _batch.SetLength(0);
         _purposes.Clear();

@@ -18,7 +18,8 @@ internal static class RouteMessages
     public static void AddVethPair(this NetlinkSocket socket, string name, ReadOnlySpan<byte> address, int network,
         ReadOnlySpan<byte> otherAddress, int mtu)
     {
-        var (own, other) = (address.ToArray(), otherAddress.ToArray());
+        var own = address.ToArray();
+        var other = otherAddress.ToArray();
         socket.Add($"create veth link {name}", NewLink, Create | Exclusive, new NetlinkMessage(Link(0))
             .PutString(3, name).Put(1, own).PutInt32(4, mtu)
             .Nest(18, kind => kind.PutString(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(PodLink))

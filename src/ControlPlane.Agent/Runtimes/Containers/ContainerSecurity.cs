@@ -51,7 +51,8 @@ internal sealed record ContainerSecurity(ulong Capabilities, bool AllowsPrivileg
                 $"securityContext.seccompProfile.type \"{profile}\" is unsupported; use RuntimeDefault or Unconfined");
         }
 
-        var (added, dropped) = (own?.Capabilities?.Add ?? [], own?.Capabilities?.Drop ?? []);
+        var added = own?.Capabilities?.Add ?? [];
+        var dropped = own?.Capabilities?.Drop ?? [];
         var before = dropped.Any(IsAll) ? 0 : added.Any(IsAll) ? ulong.MaxValue : Default.Capabilities;
         return new((before | BitsOf(added)) & ~BitsOf(dropped), own?.AllowPrivilegeEscalation != false,
             profile != "Unconfined");

@@ -25,7 +25,8 @@ internal sealed class CriClient : IImageSource, IDisposable
     {
         _socket = socket;
         _channel = UnixGrpc.Open(socket);
-        (Runtime, _images) = (new(_channel), new(_channel));
+        Runtime = new(_channel);
+        _images = new(_channel);
     }
 
     /// <summary>The gRPC client whose methods are passed to <see cref="CallAsync"/>.</summary>
@@ -61,7 +62,8 @@ internal sealed class CriClient : IImageSource, IDisposable
         var request = new ImageStatusRequest { Image = new() { Text = name.ToString() } };
         if ((await CallAsync(_images.ImageStatusAsync, request, cancellationToken)).Image is not { } image) return null;
         var user = image.User?.Value.ToString(CultureInfo.InvariantCulture) ?? image.UserName;
-        return new(name.ToString(), image.Id, (long)image.SizeBytes, default, [], new() { User = user });
+        return new(name.ToString(), image.Id, (long)image.SizeBytes, default, [],
+            new ImageExecConfig() { User = user });
     }
 
     public async Task<StoredImage> PullAsync(

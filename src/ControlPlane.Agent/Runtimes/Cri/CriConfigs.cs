@@ -130,7 +130,8 @@ internal sealed class CriConfigs(string data)
 
     private static RunSecurity SecurityOf(Pod pod, Container container, StoredImage image, string? target)
     {
-        var (own, shared) = (container.SecurityContext, pod.Spec.SecurityContext);
+        var own = container.SecurityContext;
+        var shared = pod.Spec.SecurityContext;
         var security = NativeContainers.SecurityOf(pod, container);
         var name = image.Program.User is { Length: > 0 } named ? named : "0";
         var user = own?.RunAsUser ?? shared?.RunAsUser

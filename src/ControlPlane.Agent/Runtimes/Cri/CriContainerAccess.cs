@@ -18,7 +18,10 @@ internal sealed class CriContainerAccess(CriClient cri, CriSandboxes sandboxes, 
     public AttachedProcess Exec(Pod pod, int container, int attempt, IReadOnlyList<string> command, bool hasTerminal)
     {
         var exec = new ExecInRun { Id = Require(pod, container, attempt), Command = { command } };
-        (exec.Tty, exec.Stdin, exec.Stdout, exec.Stderr) = (hasTerminal, true, true, !hasTerminal);
+        exec.Tty = hasTerminal;
+        exec.Stdin = true;
+        exec.Stdout = true;
+        exec.Stderr = !hasTerminal;
         return CriSession.Open(stop => cri.CallAsync(cri.Runtime.ExecAsync, exec, stop), hasInput: true, hasTerminal);
     }
 
@@ -26,7 +29,10 @@ internal sealed class CriContainerAccess(CriClient cri, CriSandboxes sandboxes, 
     {
         var hasTerminal = pod.Spec.ContainerAt(container).Tty == true;
         var attach = new AttachToRun { Id = Require(pod, container, attempt) };
-        (attach.Tty, attach.Stdin, attach.Stdout, attach.Stderr) = (hasTerminal, hasInput, true, !hasTerminal);
+        attach.Tty = hasTerminal;
+        attach.Stdin = hasInput;
+        attach.Stdout = true;
+        attach.Stderr = !hasTerminal;
         return CriSession.Open(stop => cri.CallAsync(cri.Runtime.AttachAsync, attach, stop), hasInput, hasTerminal);
     }
 

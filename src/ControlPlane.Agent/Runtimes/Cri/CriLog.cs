@@ -59,7 +59,8 @@ internal static class CriLog
         {
             var line = lines[range];
             line = line[(line.IndexOf((byte)' ') + 1)..];
-            var (isStderr, start) = (line.StartsWith("stderr "u8), text.WrittenCount);
+            var isStderr = line.StartsWith("stderr "u8);
+            var start = text.WrittenCount;
             line = line[(line.IndexOf((byte)' ') + 1)..];
             text.Write(line[(line.IndexOf((byte)' ') + 1)..]);
             if (line is [(byte)'F', ..]) text.Write("\n"u8);

@@ -46,11 +46,15 @@ internal sealed class OciRuntime : IHostRuntime
         ContainerDependencies dependencies, IPodEventRecorder journal, TaskSupervisor tasks,
         HostNetworking network, TimeProvider time, long logSizeMaxBytes, HttpMessageInvoker registries)
     {
-        (_data, _node, _network, _time, _journal) = (Path.GetFullPath(data), node, network, time, journal);
+        _data = Path.GetFullPath(data);
+        _node = node;
+        _network = network;
+        _time = time;
+        _journal = journal;
         _cri = new(socket ?? DefaultSocket);
         _configs = new(_data);
         _sandboxes = new(_cri, _configs, _data);
-        _runs = new(_cri, _configs, new(tasks, time, logSizeMaxBytes), time);
+        _runs = new(_cri, _configs, new LogRotator(tasks, time, logSizeMaxBytes), time);
         _images = new(new ClusterRegistryRelay(_cri, registries), sources, journal, time);
         _dependencies = dependencies;
         Access = new CriContainerAccess(
@@ -72,7 +76,8 @@ internal sealed class OciRuntime : IHostRuntime
     public async Task<PodInput> StartAsync(
         Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
     {
-        var (specification, directory) = (pod.Spec.ContainerAt(container), DirectoryOf(pod));
+        var specification = pod.Spec.ContainerAt(container);
+        var directory = DirectoryOf(pod);
         try
         {
             directory.Create();

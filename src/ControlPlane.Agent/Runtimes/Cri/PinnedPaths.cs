@@ -30,8 +30,8 @@ internal sealed class PinnedPaths(string data) : IDisposable
         if (part < 0) throw new IOException($"open subPath {path}: {FileSyscalls.ErrorMessage(part)}");
         try
         {
-            var (opened, mountPoint) = ($"/proc/self/fd/{part}",
-                Path.Combine(DirectoryOf(data), $"{Guid.NewGuid():n}"));
+            var opened = $"/proc/self/fd/{part}";
+            var mountPoint = Path.Combine(DirectoryOf(data), $"{Guid.NewGuid():n}");
             if (Directory.Exists(opened)) Directory.CreateDirectory(mountPoint);
             else File.WriteAllBytes(mountPoint, []);
             _mountPoints.Add(mountPoint);

@@ -155,7 +155,8 @@ internal sealed class ContainerDependencies(
 
     private string ClaimDirectory(MountRequest request, Container container, string claim, HostInfo node)
     {
-        var (pod, volume) = (request.Pod, request.Persistent!);
+        var pod = request.Pod;
+        var volume = request.Persistent!;
         if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
         if (volume.Spec.Local is { } local)
         {

@@ -243,7 +243,8 @@ internal sealed class NativeContainers(
 
     private static ContainerUser UserOf(Pod pod, Container container, StoredImage image, LayeredRoot root)
     {
-        var (own, shared) = (container.SecurityContext, pod.Spec.SecurityContext);
+        var own = container.SecurityContext;
+        var shared = pod.Spec.SecurityContext;
         var wanted = own?.RunAsUser ?? shared?.RunAsUser;
         ContainerUser user;
         try

@@ -22,7 +22,8 @@ internal sealed unsafe class ProcessMonitor : IDisposable
     {
         var ends = stackalloc int[2];
         if (Native.Pipe(ends) != 0) throw new IOException("create a wake-up pipe for the process monitor");
-        (_wakeRead, _wakeWrite) = (ends[0], ends[1]);
+        _wakeRead = ends[0];
+        _wakeWrite = ends[1];
         const int setDescriptorFlags = 2, closeOnExec = 1;
         _ = Native.FileControl(_wakeRead, setDescriptorFlags, closeOnExec);
         _ = Native.FileControl(_wakeWrite, setDescriptorFlags, closeOnExec);

@@ -103,7 +103,8 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, 
     private async Task<string?> CallHttpHookAsync(
         Pod pod, int container, HttpGetAction http, CancellationToken cancellationToken)
     {
-        var (host, port) = (HostOf(pod, http.Host), PortOf(pod.Spec.ContainerAt(container), http.Port));
+        var host = HostOf(pod, http.Host);
+        var port = PortOf(pod.Spec.ContainerAt(container), http.Port);
         try
         {
             await HttpProbe.GetAsync(http, host, port, HttpProbe.HookUserAgent, cancellationToken);
@@ -129,7 +130,8 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, 
         var length = BitConverter.GetBytes(IPAddress.HostToNetworkOrder((int)message.Length));
         using var request = new HttpRequestMessage(
             HttpMethod.Post, $"http://{HostOf(pod, null)}:{grpc.Port}/grpc.health.v1.Health/Check");
-        (request.Version, request.VersionPolicy) = (HttpVersion.Version20, HttpVersionPolicy.RequestVersionExact);
+        request.Version = HttpVersion.Version20;
+        request.VersionPolicy = HttpVersionPolicy.RequestVersionExact;
         request.Headers.TryAddWithoutValidation("User-Agent", HttpProbe.ProbeUserAgent);
         request.Headers.TE.Add(new("trailers"));
         request.Content = new ByteArrayContent([0, .. length, .. message.ToArray()]);

@@ -48,7 +48,8 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
     /// <exception cref="ConfigurationMissingException">The user is root or cannot be verified.</exception>
     public static void RequireAllowed(Pod pod, Container container, long? user)
     {
-        var (own, shared) = (container.SecurityContext, pod.Spec.SecurityContext);
+        var own = container.SecurityContext;
+        var shared = pod.Spec.SecurityContext;
         if ((own?.RunAsNonRoot ?? shared?.RunAsNonRoot) != true || user > 0) return;
         var why = user is null ? "container has runAsNonRoot and image has non-numeric user; set runAsUser"
             : (own?.RunAsUser ?? shared?.RunAsUser) == 0 ? "container's runAsUser breaks non-root policy"

@@ -44,10 +44,16 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
     private async Task<int> RefreshAsync(SourceWatches watches, CancellationToken cancellationToken)
     {
         // Capture the versions before the first request, since a concurrent container start can write newer content.
-        var (now, schedule) = (time.GetUtcNow(), _refreshAt);
+        var now = time.GetUtcNow();
+        var schedule = _refreshAt;
         _refreshAt = [];
         var trust = reader.Tokens?.Trust;
-        if (!ReferenceEquals(trust, _trust)) (_trust, schedule) = (trust, []);
+        if (!ReferenceEquals(trust, _trust))
+        {
+            _trust = trust;
+            schedule = [];
+        }
+
         var mounted = (
             from actor in pods()
             where actor.State is { IsOver: false }

@@ -32,7 +32,8 @@ internal sealed class CsiMounter(
     public async Task<bool> SetUpAsync(
         MountRequest request, Publication publication, CancellationToken cancellationToken)
     {
-        var (driver, target) = (Driver, publication.Target);
+        var driver = Driver;
+        var target = publication.Target;
         var settings = await SettingsAsync(cancellationToken);
         var mode = request.Persistent is null ? "Ephemeral" : "Persistent";
         if (!(settings?.Texts("volumeLifecycleModes") ?? ["Persistent"]).Contains(mode))
@@ -236,7 +237,8 @@ internal sealed class CsiMounter(
     private async Task PublishAsync(MountRequest request, string target, JsonObject? settings,
         Dictionary<string, string> attachment, CancellationToken cancellationToken)
     {
-        var (pod, context) = (request.Pod, request.Csi!.VolumeAttributes?.ToDictionary() ?? []);
+        var pod = request.Pod;
+        var context = request.Csi!.VolumeAttributes?.ToDictionary() ?? [];
         if (settings.Flag("podInfoOnMount") == true)
         {
             context[Prefix + "pod.name"] = pod.Metadata.Name;
@@ -294,7 +296,8 @@ internal sealed class CsiMounter(
     private async Task ExpandAsync(MountRequest request, string target, CancellationToken cancellationToken)
     {
         const string pending = "FileSystemResizePending";
-        var (pod, size) = (request.Pod, request.Persistent?.Spec.Capacity?.GetValueOrDefault("storage"));
+        var pod = request.Pod;
+        var size = request.Persistent?.Spec.Capacity?.GetValueOrDefault("storage");
         if (BytesOf(size) <= Record.SizeBytes || request.IsReadOnly || !Driver.Can(CsiCapability.Expand)) return;
         var key = new ResourceKey(
             PersistentVolumeClaim.Resource, pod.Metadata.Namespace, request.Volume.ClaimNameIn(pod.Metadata.Name)!);

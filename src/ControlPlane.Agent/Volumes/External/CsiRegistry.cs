@@ -126,7 +126,8 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
             new() { ["metadata"] = new JsonObject { ["labels"] = labels, ["annotations"] = annotations } },
             cancellationToken);
 
-        var (key, entries) = (new ResourceKey(CsiKinds.Nodes, null, api.NodeName), drivers.ConvertAll(EntryOf));
+        var key = new ResourceKey(CsiKinds.Nodes, null, api.NodeName);
+        var entries = drivers.ConvertAll(EntryOf);
         if ((await api.FindAsync(key, cancellationToken))?.ToDocument() is not { } stored)
         {
             await api.CreateAsync(CsiKinds.Nodes, DocumentOf(node, entries), cancellationToken);

@@ -59,7 +59,8 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
         lock (_workers)
         {
             var worker = _workers.GetValueOrDefault(request.Key)
-                ?? Add(new(_directory, new(request.Key, request.Csi?.Driver, request.Csi?.VolumeHandle ?? "", [])));
+                ?? Add(new(_directory,
+                    new MountRecord(request.Key, request.Csi?.Driver, request.Csi?.VolumeHandle ?? "", [])));
             return worker.Require(request);
         }
     }

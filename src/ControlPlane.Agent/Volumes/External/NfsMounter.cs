@@ -26,7 +26,8 @@ internal sealed class NfsMounter(MountJournal journal, TimeProvider time) : IMou
     public async Task<bool> SetUpAsync(
         MountRequest request, Publication publication, CancellationToken cancellationToken)
     {
-        var (target, arguments) = (publication.Target, ArgumentsOf(request, publication.Target));
+        var target = publication.Target;
+        var arguments = ArgumentsOf(request, publication.Target);
         if (UserNamespace.IsRootless) throw new IOException("mounting NFS needs root; run the agent as root");
         journal.Save(publication);
 
@@ -57,7 +58,8 @@ internal sealed class NfsMounter(MountJournal journal, TimeProvider time) : IMou
 
     public async Task<VolumeUsage?> MeasureAsync(string target, CancellationToken cancellationToken)
     {
-        var (disk, usage) = (new DriveInfo(target), default(VolumeUsage));
+        var disk = new DriveInfo(target);
+        VolumeUsage? usage = null;
         await MountPaths.RunBlockingAsync(
             () => usage = new()
             {

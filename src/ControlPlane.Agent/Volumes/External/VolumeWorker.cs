@@ -55,8 +55,9 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
     /// <inheritdoc cref="ExternalVolumes.Require"/>
     public string Require(MountRequest request)
     {
-        var (target, name) = (request.TargetIn(context.Kubelet), request.Volume.Name);
-        var consumer = _consumers.GetOrAdd(target, _ => new(new(request.Pod.Metadata.Uid, name, target)));
+        var target = request.TargetIn(context.Kubelet);
+        var name = request.Volume.Name;
+        var consumer = _consumers.GetOrAdd(target, _ => new(new Publication(request.Pod.Metadata.Uid, name, target)));
         if (consumer.IsReady && !_isDetached && Responds(consumer))
         {
             consumer.WaitsSince = null;
@@ -168,7 +169,8 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
     private async Task SetUpAsync(Consumer consumer, CancellationToken cancellationToken)
     {
-        var (request, publication) = (consumer.Request!, consumer.Publication with { BootId = null });
+        var request = consumer.Request!;
+        var publication = consumer.Publication with { BootId = null };
         context.Kubelet.MakeShared();
         if (!await mounter.SetUpAsync(request, publication, cancellationToken)) return;
         var isMounted = MountPaths.IsMounted(publication.Target);
@@ -187,14 +189,16 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
             },
             cancellationToken);
         journal.Save(publication with { BootId = MountPaths.BootId, IsMountPoint = isMounted });
-        (consumer.RefreshAt, consumer.IsReady) = (Now + context.RefreshInterval, true);
+        consumer.RefreshAt = Now + context.RefreshInterval;
+        consumer.IsReady = true;
     }
 
     // The last consumer stays until the volume is released, which delays the deletion of its pod.
     private async Task RemoveAsync(Consumer consumer, CancellationToken cancellationToken)
     {
         var target = consumer.Publication.Target;
-        (consumer.IsReady, consumer.Request) = (false, null);
+        consumer.IsReady = false;
+        consumer.Request = null;
         if (journal.Find(target) is { } published)
         {
             await mounter.TearDownAsync(target, cancellationToken);
@@ -242,13 +246,15 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         try
         {
             await step();
-            (retry.FailureCount, retry.Error) = (0, null);
+            retry.FailureCount = 0;
+            retry.Error = null;
         }
         catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
         {
             var message = $"volume {journal.Record.Key}: {failure.Message}";
             if (failure.Message != retry.Error) context.Logger.LogWarning("{Reason}: {Message}", reason, message);
-            (retry.NotBefore, retry.Error) = (Now + Retries.After(++retry.FailureCount, 0), failure.Message);
+            retry.NotBefore = Now + Retries.After(++retry.FailureCount, 0);
+            retry.Error = failure.Message;
             if (pod is null) return;
             context.Events.RecordEvent(pod, pod.Spec.InitContainers.Length, "Warning", reason, message);
         }

@@ -42,7 +42,8 @@ internal sealed class ApiServiceRules() : KindRules(hasStatus: true)
     {
         var service = document.Object("spec", "service");
         var condition = document.Items("status", "conditions").FirstOrDefault(one => one.Text("type") == "Available");
-        var (status, reason) = (condition.TextOrNull("status") ?? "Unknown", condition.Text("reason"));
+        var status = condition.TextOrNull("status") ?? "Unknown";
+        var reason = condition.Text("reason");
         return
         [
             Cell.Name(document),
@@ -55,7 +56,8 @@ internal sealed class ApiServiceRules() : KindRules(hasStatus: true)
     internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
-        var (group, version) = (spec.Text("group"), spec.Text("version"));
+        var group = spec.Text("group");
+        var version = spec.Text("version");
         if (document.Text("metadata", "name") != $"{version}.{group}")
         {
             document.ChildOrEmpty("metadata")
@@ -67,7 +69,8 @@ internal sealed class ApiServiceRules() : KindRules(hasStatus: true)
         if (ObjectNames.Dns1035LabelProblem(version) is { } problem) spec.Invalid("version", version, problem);
         Priority(spec, "groupPriorityMinimum", 20_000);
         Priority(spec, "versionPriority", 1000);
-        var (hasBundle, isInsecure) = (spec.Text("caBundle").Length > 0, spec.IsTrue("insecureSkipTLSVerify"));
+        var hasBundle = spec.Text("caBundle").Length > 0;
+        var isInsecure = spec.IsTrue("insecureSkipTLSVerify");
         if (spec.Child("service") is not { } service)
         {
             if (hasBundle) spec.Invalid("caBundle", "local APIServices may not have a caBundle");

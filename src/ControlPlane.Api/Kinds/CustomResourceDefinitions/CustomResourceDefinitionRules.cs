@@ -37,7 +37,8 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
     internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");
-        var (group, plural) = (spec.Text("group"), spec.Text("names", "plural"));
+        var group = spec.Text("group");
+        var plural = spec.Text("names", "plural");
         if (document.Text("metadata", "name") is var name && name != $"{plural}.{group}")
         {
             document.ChildOrEmpty("metadata").Invalid("name", name,
@@ -59,7 +60,8 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
 
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        var (spec, before) = (updated.ChildOrEmpty("spec"), existing["spec"]);
+        var spec = updated.ChildOrEmpty("spec");
+        var before = existing["spec"];
         var names = spec.ChildOrEmpty("names");
         spec.Immutable(before, "group");
         names.Immutable(before.At("names"), "plural");

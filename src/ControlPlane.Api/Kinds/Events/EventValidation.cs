@@ -12,7 +12,8 @@ internal static class EventValidation
     {
         var isStrict = IsStrict(@event);
         var subject = @event.ChildOrEmpty(isStrict ? "regarding" : "involvedObject");
-        var (own, about) = (@event.Text("metadata", "namespace"), subject.Text("namespace"));
+        var own = @event.Text("metadata", "namespace");
+        var about = subject.Text("namespace");
         // Events about cluster-scoped objects are stored in "default".
         var matches = @event.Has("eventTime")
             ? about.Length > 0 || own is "default" or "kube-system"

@@ -18,7 +18,8 @@ internal static class AutoscalerValidation
             target.Invalid("apiVersion", target.Text("apiVersion"), "apiVersion must specify API group, as in apps/v1");
         }
 
-        var (min, max) = (spec.Number("minReplicas") ?? 1, spec.Number("maxReplicas") ?? 0);
+        var min = spec.Number("minReplicas") ?? 1;
+        var max = spec.Number("maxReplicas") ?? 0;
         if (min < 1) spec.Invalid("minReplicas", "must be greater than or equal to 1");
         if (max < 1) spec.Invalid("maxReplicas", max, "must be greater than 0");
         else if (max < min) spec.Invalid("maxReplicas", "must be greater than or equal to `minReplicas`");

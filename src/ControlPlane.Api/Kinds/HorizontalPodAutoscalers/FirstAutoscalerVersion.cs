@@ -23,7 +23,8 @@ public static class FirstAutoscalerVersion
     public static JsonObject From(JsonObject document)
     {
         var first = CopyAs(document, "autoscaling/v1");
-        var (spec, status) = (first.ObjectOrNew("spec"), first.ObjectOrNew("status"));
+        var spec = first.ObjectOrNew("spec");
+        var status = first.ObjectOrNew("status");
         var metrics = spec.Items("metrics").ToList();
         if (metrics.Find(IsCpuTarget) is { } cpu)
         {
@@ -63,7 +64,8 @@ public static class FirstAutoscalerVersion
     {
         var given = document.Object("metadata", "annotations");
         var second = CopyAs(document, "autoscaling/v2");
-        var (spec, status) = (second.ObjectOrNew("spec"), second.ObjectOrNew("status"));
+        var spec = second.ObjectOrNew("spec");
+        var status = second.ObjectOrNew("status");
         var metrics = new JsonArray();
         if (spec[CpuTarget] is { } goal)
         {

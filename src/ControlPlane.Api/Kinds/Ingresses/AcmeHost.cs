@@ -55,7 +55,8 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
                    from host in ingress.Hosts
                    where host != "" && !IsIn(host, "localhost") && claims.Serves(ingress, host)
                    group (ingress, HasOwn: covered.Overlaps([host, IngressClaims.WildcardOf(host), ""])) by host;
-        var (hosts, counts) = (new List<AcmeHost>(), new Dictionary<string, int>());
+        var hosts = new List<AcmeHost>();
+        var counts = new Dictionary<string, int>();
         foreach (var use in uses.Where(use => !use.Any(one => one.HasOwn)))
         {
             var host = new AcmeHost(use.Key, [.. use.Select(one => one.ingress)], null);

@@ -134,7 +134,8 @@ public sealed class IngressClaims
 
     private void ApplyBudget(IEnumerable<IngressView> byPrecedence)
     {
-        var (used, secrets) = (0, new HashSet<string>());
+        var used = 0;
+        var secrets = new HashSet<string>();
         foreach (var ingress in byPrecedence)
         {
             var size = SizeOf(ingress);

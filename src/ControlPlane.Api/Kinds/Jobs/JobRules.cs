@@ -74,7 +74,8 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = (updated.ChildOrEmpty("spec"), existing.Object("spec") ?? []);
+        var after = updated.ChildOrEmpty("spec");
+        var before = existing.Object("spec") ?? [];
         CheckCompletions(after, before);
         foreach (var field in (ReadOnlySpan<string>)["selector", "completionMode", "podFailurePolicy", "successPolicy",
             "backoffLimitPerIndex", "managedBy", "manualSelector"])

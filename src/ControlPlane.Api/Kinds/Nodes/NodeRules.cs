@@ -62,7 +62,8 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
     {
         base.PrepareForUpdate(updated, existing, subresource, context);
         if (subresource != "status" || updated.Object("status", "allocatable") is not { } allocatable) return;
-        var (capacity, before) = (updated.Object("status", "capacity") ?? [], existing.Object("status"));
+        var capacity = updated.Object("status", "capacity") ?? [];
+        var before = existing.Object("status");
         foreach (var name in capacity.Concat(before.Object("capacity") ?? []).Select(one => one.Key).Distinct())
         {
             if (name.Contains('/') && allocatable.Text(name) == before.Text("allocatable", name)
@@ -82,7 +83,8 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
             taint.RequireSyntax("key", ObjectNames.QualifiedNameProblem);
             taint.Syntax("value", ObjectNames.LabelValueProblem);
             if (taint.Require("effect")) taint.OneOf("effect", "NoSchedule", "PreferNoSchedule", "NoExecute");
-            var (key, effect) = (taint.Text("key"), taint.Text("effect"));
+            var key = taint.Text("key");
+            var effect = taint.Text("effect");
             if (!seen.Add((key, effect))) taint.Duplicate("", $"{key}:{effect}");
         }
 

@@ -70,7 +70,8 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
     {
         if (subresource is not null) return;
         var spec = updated.ChildOrEmpty("spec");
-        var (after, before) = ((JsonObject)spec.Value.DeepClone(), existing.Object("spec") ?? []);
+        var after = (JsonObject)spec.Value.DeepClone();
+        var before = existing.Object("spec") ?? [];
         // volumeName and storageClassName may each be set once.
         foreach (var field in (ReadOnlySpan<string>)["volumeName", "storageClassName"])
         {
@@ -119,7 +120,8 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
 
     private static void AdmitResize(JsonObject document, JsonObject spec, Surroundings others)
     {
-        var (@namespace, name) = (document.Text("metadata", "namespace"), document.Text("metadata", "name"));
+        var @namespace = document.Text("metadata", "namespace");
+        var name = document.Text("metadata", "name");
         if (others.Find(PersistentVolumeClaim.Resource, @namespace, name) is not { } existing) return;
         if (!(SizeOf(document) > SizeOf(existing))) return;
         var className = spec.Text("storageClassName");

@@ -41,7 +41,8 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
         JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
         base.PrepareForUpdate(updated, existing, subresource, context);
-        var (status, before) = (updated.ObjectOrNew("status"), existing.Object("status") ?? []);
+        var status = updated.ObjectOrNew("status");
+        var before = existing.Object("status") ?? [];
         if (status.Has(PhaseTime) && status.Text(PhaseTime) != before.Text(PhaseTime)) return;
         if (status.Text("phase") == before.Text("phase")) status.Restore(PhaseTime, before);
         else status[PhaseTime] = Timestamps.Format(context.Now);
@@ -75,7 +76,8 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = (updated.ChildOrEmpty("spec"), existing.Object("spec") ?? []);
+        var after = updated.ChildOrEmpty("spec");
+        var before = existing.Object("spec") ?? [];
         if (SourcesOf(after.Value).Union(SourcesOf(before))
             .Any(source => !JsonNode.DeepEquals(after.Value[source], before[source])))
         {

@@ -25,7 +25,8 @@ internal sealed class PodGroupRules(GroupForm form) : KindRules(hasStatus: true,
             document, Resource, CompositePodGroup.Resource, document.Text("spec", ParentField), others);
         PriorityAdmission.Admit(document, Resource, others);
         if (document.Object("spec", "workloadRef") is not { } source) return;
-        var (workload, template) = (source.Text("workloadName"), source.Text("templateName"));
+        var workload = source.Text("workloadName");
+        var template = source.Text("templateName");
         var found = others.Find(Workload.Resource, document.Text("metadata", "namespace"), workload);
         if (GroupTemplate.AllOf(found ?? []).Any(one => one.Name == template && one.Form == form)) return;
         throw ApiErrors.Forbidden(Resource, document.Text("metadata", "name"), found is null

@@ -33,7 +33,8 @@ internal sealed class PriorityClassRules() : KindRules(hasGeneration: true)
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
         if (document.Flag("globalDefault") != true || FindDefault(others) is not { } other) return;
-        var (name, otherName) = (document.Text("metadata", "name"), other.Text("metadata", "name"));
+        var name = document.Text("metadata", "name");
+        var otherName = other.Text("metadata", "name");
         if (name == otherName) return;
         throw ApiErrors.Forbidden(
             PriorityClass.Resource, name,

@@ -85,7 +85,8 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
 
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
-        var (spec, before) = (updated.ChildOrEmpty("spec"), existing["spec"]);
+        var spec = updated.ChildOrEmpty("spec");
+        var before = existing["spec"];
         if (before.Text("clusterIP").Length > 0 && spec.Text("type") != "ExternalName")
         {
             spec.Immutable(before, "clusterIP");

@@ -9,7 +9,8 @@ internal static class ServiceValidation
 {
     public static void Validate(ObjectCheck spec)
     {
-        var (type, isHeadless) = (spec.Text("type"), spec.Text("clusterIP") == "None");
+        var type = spec.Text("type");
+        var isHeadless = spec.Text("clusterIP") == "None";
         if (type == "ExternalName")
         {
             spec.RequireSyntax(

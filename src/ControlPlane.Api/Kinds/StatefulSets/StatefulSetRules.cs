@@ -58,7 +58,8 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
     {
         if (subresource is not null) return;
-        var (after, before) = (updated.Value.Object("spec") ?? [], existing.Object("spec") ?? []);
+        var after = updated.Value.Object("spec") ?? [];
+        var before = existing.Object("spec") ?? [];
         var isFixed = after.Select(field => field.Key).Union(before.Select(field => field.Key)).Except(MutableFields)
             .All(field => JsonNode.DeepEquals(after[field], before[field]));
         if (isFixed) return;

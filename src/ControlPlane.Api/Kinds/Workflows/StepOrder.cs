@@ -9,7 +9,8 @@ public static class StepOrder
     /// </summary>
     public static IReadOnlyList<IReadOnlyList<WorkflowStep>> Layers(IReadOnlyList<WorkflowStep> steps)
     {
-        var (layers, placed) = (new List<IReadOnlyList<WorkflowStep>>(), new HashSet<string>());
+        var layers = new List<IReadOnlyList<WorkflowStep>>();
+        var placed = new HashSet<string>();
         while (steps.Where(step => !placed.Contains(step.Name) && step.After.All(placed.Contains)).ToList()
             is [_, ..] layer)
         {
@@ -25,7 +26,8 @@ public static class StepOrder
     public static IReadOnlySet<string> Ancestors(IReadOnlyList<WorkflowStep> steps, string name)
     {
         var parents = steps.ToDictionary(step => step.Name, step => step.After);
-        var (found, pending) = (new HashSet<string>(), new Stack<string>([name]));
+        var found = new HashSet<string>();
+        var pending = new Stack<string>([name]);
         while (pending.TryPop(out var next))
         {
             foreach (var parent in parents[next].Where(found.Add)) pending.Push(parent);
@@ -40,7 +42,8 @@ public static class StepOrder
     {
         var blocked = steps.ExceptBy(Layers(steps).SelectMany(layer => layer, (_, step) => step.Name), NameOf).ToList();
         if (blocked.Count == 0) return null;
-        var (path, current) = (new List<string>(), blocked[0]);
+        var path = new List<string>();
+        var current = blocked[0];
         while (!path.Contains(current.Name))
         {
             path.Add(current.Name);

@@ -24,7 +24,8 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
         var names = new HashSet<string>();
         foreach (var template in GroupTemplate.AllOf(document))
         {
-            var (fields, name) = (template.Fields, template.Name);
+            var fields = template.Fields;
+            var name = template.Name;
             if (ObjectNames.Dns1123LabelProblem(name) is { } problem) fields.Invalid("name", name, problem);
             else if (!names.Add(name)) fields.Duplicate("name", name);
 

@@ -25,7 +25,8 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
     public override void Mutate(AdmissionRequest request)
     {
         if (request.Resource != Pod.Resource || RuntimeOf(request.Object) == "images") return;
-        var (before, after) = (RuntimeOf(request.OldObject), RuntimeOf(request.Object));
+        var before = RuntimeOf(request.OldObject);
+        var after = RuntimeOf(request.Object);
         if (!request.Target.CreatesObject && before == after) return;
         var policy = SecurityPolicy.Of(request.NamespaceRecord).Enforce;
         if (policy.IsPrivileged) return;

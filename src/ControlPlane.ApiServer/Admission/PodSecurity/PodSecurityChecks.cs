@@ -54,7 +54,9 @@ internal sealed class PodSecurityChecks
 
     private PodSecurityChecks(JsonObject pod, SecurityPolicy policy)
     {
-        (_annotations, _spec, _policy) = (pod.Object("metadata", "annotations"), pod.Object("spec") ?? [], policy);
+        _annotations = pod.Object("metadata", "annotations");
+        _spec = pod.Object("spec") ?? [];
+        _policy = policy;
         _containers =
             [.. _spec.Items("initContainers"), .. _spec.Items("containers"), .. _spec.Items("ephemeralContainers")];
     }

@@ -18,11 +18,13 @@ internal sealed class SecurityLabelAdmission(StoredValueValidator values) : Admi
 
     public override void Validate(AdmissionRequest request)
     {
-        var (before, after) = (LabelsOf(request.OldObject), LabelsOf(request.Object));
+        var before = LabelsOf(request.OldObject);
+        var after = LabelsOf(request.Object);
         var errors = new FieldErrors();
         foreach (var (name, value) in after.Except(before)) SecurityPolicy.ValidateLabel(name, value, errors);
         if (errors.Any) throw ApiErrors.Invalid(Namespace.Resource.Kind, request.Name, errors);
-        var (previous, policy) = (SecurityPolicy.Of(before).Enforce, SecurityPolicy.Of(after).Enforce);
+        var previous = SecurityPolicy.Of(before).Enforce;
+        var policy = SecurityPolicy.Of(after).Enforce;
         if (policy.IsPrivileged || (policy.Minor == previous.Minor && policy.Level <= previous.Level)) return;
         WarnAboutPods(request, policy);
     }

@@ -19,7 +19,8 @@ internal sealed class QueueAssignmentAdmission(IAuthorizer authorizer) : Admissi
 
     public override void Validate(AdmissionRequest request)
     {
-        var (before, after) = (QueueOf(request.OldObject), QueueOf(request.Object));
+        var before = QueueOf(request.OldObject);
+        var after = QueueOf(request.Object);
         if (before == after) return;
         foreach (var queue in request.OldObject is null ? [after] : (string[])[before, after])
         {

@@ -74,7 +74,8 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
     private static void RequireWithinLimit(
         AdmissionRequest request, string queue, Dictionary<string, Quantity> limit, Dictionary<string, Quantity> used)
     {
-        var (before, after) = (DemandOf(request.OldObject), DemandOf(request.Object));
+        var before = DemandOf(request.OldObject);
+        var after = DemandOf(request.Object);
         foreach (var (resource, max) in limit)
         {
             var increase = after.GetValueOrDefault(resource) - before.GetValueOrDefault(resource);
@@ -89,8 +90,10 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
     private void RequireUnreserved(
         AdmissionRequest request, Dictionary<string, Quantity> guarantee, List<string> namespaces)
     {
-        var (view, nodeName) = (request.View, request.Object.Text("spec", "nodeName"));
-        var (before, after) = (DemandOf(request.OldObject), DemandOf(request.Object));
+        var view = request.View;
+        var nodeName = request.Object.Text("spec", "nodeName");
+        var before = DemandOf(request.OldObject);
+        var after = DemandOf(request.Object);
         var increased = guarantee.Keys.Where(name => IncreaseOf(name) > Quantity.Zero).ToList();
         if (increased.Count == 0) return;
         var nominated = Sum(namespaces.SelectMany(name => values.All<Pod>(view, name)).Select(found => found.Object)

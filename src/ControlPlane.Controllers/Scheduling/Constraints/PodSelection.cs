@@ -58,7 +58,10 @@ internal sealed class PodTerm
     private PodTerm(ImmutableArray<string> namespaces, LabelSelectorSpec? namespaceSelector, LabelSelectorSpec? labels,
         ImmutableArray<LabelSelectorRequirement> more)
     {
-        (_namespaces, _namespaceSelector, _labels, _more) = (namespaces, namespaceSelector, labels, more);
+        _namespaces = namespaces;
+        _namespaceSelector = namespaceSelector;
+        _labels = labels;
+        _more = more;
         var text = new StringBuilder("\n").AppendJoin(',', namespaces);
         if (namespaceSelector is not null) Append(" in ", namespaceSelector);
         if (labels is not null) Append(" with ", labels);

@@ -70,7 +70,8 @@ internal sealed class StorageView(
     /// <summary>Returns a test of whether a class can provision a claim for a node.</summary>
     public Func<NodeAttributes, bool> ProvisionableOn(PersistentVolumeClaim claim, StorageClass storageClass)
     {
-        var (name, driver) = (storageClass.Metadata.Name, storageClass.Provisioner);
+        var name = storageClass.Metadata.Name;
+        var driver = storageClass.Provisioner;
         if (driver == VolumeFit.NoProvisioner) return _ => false;
 
         // The reported capacity may already exclude this claim.

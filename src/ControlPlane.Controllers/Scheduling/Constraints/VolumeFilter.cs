@@ -21,7 +21,9 @@ internal sealed class VolumeFilter
 
     public VolumeFilter(Pod pod, StorageView storage, ClaimUsers users)
     {
-        (_storage, _users, _claims) = (storage, users, [.. storage.ClaimsOf(pod)]);
+        _storage = storage;
+        _users = users;
+        _claims = [.. storage.ClaimsOf(pod)];
         foreach (var claim in _claims.OrderBy(VolumeFit.SizeOf))
         {
             if (storage.DelayingClassOf(claim) is not { } storageClass) continue;

@@ -16,12 +16,14 @@ internal static class OfferExpiry
 
     public static void Check(ClusterState state)
     {
-        var (offers, nodes) = (state.Offers, state.Nodes);
+        var offers = state.Offers;
+        var nodes = state.Nodes;
         if (offers.All.Any(offer => offer.IsRevocable)) state.Revocable.Refresh();
         HashSet<HeldOffer>? contended = null;
         foreach (var offer in offers.All.Where(offer => offer.End is null))
         {
-            var (age, row) = (offers.Now - offer.MadeAt, nodes.RowOf(offer.NodeName));
+            var age = offers.Now - offer.MadeAt;
+            var row = nodes.RowOf(offer.NodeName);
             if (offer.Framework.View is null || row == BestFit.None || !offer.Framework.Size.IsAdmittedBy(nodes, row)
                 || (offer.IsRevocable
                     && (offer.Framework.View.Spec.Revocable != true || offers.QueueOf(offer)?.UsesRevocable == false))

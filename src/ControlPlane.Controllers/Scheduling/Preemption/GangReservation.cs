@@ -41,7 +41,9 @@ internal sealed class GangReservation(TimeProvider time)
         foreach (var gang in ready)
         {
             if (IsOutranked(state, gang) || !(preempt(gang) || TryReserve(state, gang))) continue;
-            (_reserved, _reservedSince, gang.LastReservation) = (gang, time.GetTimestamp(), ++_sequence);
+            _reserved = gang;
+            _reservedSince = time.GetTimestamp();
+            gang.LastReservation = ++_sequence;
             return true;
         }
 
@@ -53,7 +55,8 @@ internal sealed class GangReservation(TimeProvider time)
         if (gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes)) is not var (pods, shape)) return false;
         var places = GangReservationPlanner.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), shape, TakenBy);
         if (places.IsEmpty) return false;
-        var (queue, tree) = (gang.First!.Queue.Node!, state.Queues.Tree);
+        var queue = gang.First!.Queue.Node!;
+        var tree = state.Queues.Tree;
         var requested = RequestsOf(places.Select(place => pods[place.Pod]));
         // At a queue limit, the queue's own pods must finish first, so a reservation would not help.
         if (tree.FindExceededLimit(queue, requested) is not null) return false;

@@ -16,13 +16,15 @@ internal sealed partial class VictimSelector
     /// <summary>Nominates the unmet demand of frameworks, as far as their queues' entitlements cover it.</summary>
     public List<(TaskNomination Task, IReadOnlyList<ScheduledPod> Victims)> ChooseForFrameworks(ClusterState state)
     {
-        var (chosen, tree) = (new List<(TaskNomination, IReadOnlyList<ScheduledPod>)>(), state.Queues.Tree);
+        var chosen = new List<(TaskNomination, IReadOnlyList<ScheduledPod>)>();
+        var tree = state.Queues.Tree;
         var turns = new PriorityQueue<ScheduledFramework, double>(state.Demanding.Select(one => (one, ShareOf(one))));
         QueueShares? shares = null;
         _scannedCount = 0;
         while (CanSearch(state) && turns.TryDequeue(out var framework, out _))
         {
-            var (queue, wanted) = (state.Queues.Of(framework.Name.Namespace!), framework.DemandUnit);
+            var queue = state.Queues.Of(framework.Name.Namespace!);
+            var wanted = framework.DemandUnit;
             if (!framework.MayPreempt || queue.Node is not { } node
                 || _failures.Contains((queue, wanted, TaskPriority)))
             {
@@ -63,7 +65,8 @@ internal sealed partial class VictimSelector
     /// <summary>Nominates pending pods on the revocable capacity that other queues use beyond their share.</summary>
     public List<PreemptionDecision> ChooseRevocable(ClusterState state)
     {
-        var (chosen, nodes) = (new List<PreemptionDecision>(), state.Nodes);
+        var chosen = new List<PreemptionDecision>();
+        var nodes = state.Nodes;
         if (!state.Revocable.Queues.Any() || !state.Queues.Tree.HasRevocableUsage) return chosen;
         state.Revocable.Refresh();
         _scannedCount = 0;

@@ -159,7 +159,8 @@ internal sealed partial class VictimSelector(TimeProvider time)
         if (version == _failuresVersion && time.GetElapsedTime(_failuresSince) < FailuresLifetime) return;
         _failures.Clear();
         _failedGangs.Clear();
-        (_failuresVersion, _failuresSince) = (version, time.GetTimestamp());
+        _failuresVersion = version;
+        _failuresSince = time.GetTimestamp();
     }
 
     /// <summary>Returns the first pending pod of a queue that may preempt and has not been tried.</summary>

@@ -95,7 +95,8 @@ internal sealed class AffinityIndex(NodeTable nodes)
     /// <param name="key">Receives a key that is equal for pods with the same result.</param>
     public AffinityProfile Of(Pod pod, PlacementConstraints constraints, Gang? gang, out string key)
     {
-        var (text, @namespace) = (new StringBuilder(), pod.Metadata.Namespace ?? "");
+        var text = new StringBuilder();
+        var @namespace = pod.Metadata.Namespace ?? "";
         var sets = ImmutableArray.CreateBuilder<PodSet>();
         var rules = ImmutableArray.CreateBuilder<InterPodRule>();
         var preferences = ImmutableArray.CreateBuilder<PodPreference>();

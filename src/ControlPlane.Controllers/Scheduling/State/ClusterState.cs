@@ -132,7 +132,8 @@ internal sealed class ClusterState
     /// <param name="switches">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
     public void SetFeatures(ResourceObject? switches)
     {
-        var (view, reclaimed) = (switches?.As<ConfigMap>(), Reclaims);
+        var view = switches?.As<ConfigMap>();
+        var reclaimed = Reclaims;
         IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
         Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
@@ -458,7 +459,8 @@ internal sealed class ClusterState
     /// <summary>Applies the new state of a pod that has a node.</summary>
     private void UpdateAssignedPod(ScheduledPod pod, ResourceObject item)
     {
-        var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
+        var before = pod.Pod.As<Pod>().Metadata;
+        var now = item.As<Pod>().Metadata;
         pod.Update(item);
         UpdateTerminating(pod);
         // The spec has changed, by a resize or by the binding's ports.

@@ -128,7 +128,12 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>Applies the latest state of the group, or null if it was deleted.</summary>
     public void Apply(ResourceObject? group, NodeTable nodes)
     {
-        if (group is null || group.Uid != Group?.Uid) (Together, WasScheduled) = (null, false);
+        if (group is null || group.Uid != Group?.Uid)
+        {
+            Together = null;
+            WasScheduled = false;
+        }
+
         Group = group;
         var spec = IsComposite ? group?.As<CompositePodGroup>().Spec : group?.As<PodGroup>().Spec;
         var status = IsComposite ? group?.As<CompositePodGroup>().Status : group?.As<PodGroup>().Status;
@@ -137,7 +142,7 @@ internal sealed class Gang(ResourceKey key)
         _endsTogether = spec?.EndsTogether == true;
         IsReported = status?.Conditions.IsTrue(PodGroupStatus.InitiallyScheduledOf(key.Resource)) == true;
         WasScheduled |= group is not null && (IsReported || AssignedCount > 0);
-        if (spec?.TopologyKey is { } label) Together ??= new(new(), nodes.TopologyOf(label), group!.Uid);
+        if (spec?.TopologyKey is { } label) Together ??= new(new PodSet(), nodes.TopologyOf(label), group!.Uid);
         ClearUnschedulable();
     }
 

@@ -52,14 +52,20 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
     /// <summary>Applies a change to an Offer, which an earlier leader may have made.</summary>
     public void Apply(CacheChange change)
     {
-        var (view, revision) = (change.Latest.As<Offer>(), change.Latest.ResourceVersion);
+        var view = change.Latest.As<Offer>();
+        var revision = change.Latest.ResourceVersion;
         if (!_offers.TryGetValue(change.Latest.Key, out var offer))
         {
             if (change.IsDeleted || view.Metadata.IsBeingDeleted) return;
             Hold(offer = Adopt(view));
         }
 
-        if (view.Status.Phase is not null) (offer.Response, offer.RespondedAt) = (view.Status, revision);
+        if (view.Status.Phase is not null)
+        {
+            offer.Response = view.Status;
+            offer.RespondedAt = revision;
+        }
+
         if (change.IsDeleted || !view.IsOpen) End(offer, OfferEnd.Closed);
     }
 
@@ -118,7 +124,8 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
     {
         var version = nodes.AvailabilityVersion;
         foreach (var offer in _offers.Values) Deallocate(offer);
-        (nodes.AvailabilityVersion, _isLifted) = (version, true);
+        nodes.AvailabilityVersion = version;
+        _isLifted = true;
         var result = search();
         _isLifted = false;
         foreach (var offer in _offers.Values) Allocate(offer);

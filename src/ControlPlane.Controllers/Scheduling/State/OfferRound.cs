@@ -31,7 +31,8 @@ internal sealed class OfferRound
 
     public OfferRound(ClusterState state, IEnumerable<ScheduledFramework> frameworks, bool isRevocable = false)
     {
-        (_state, _isRevocable) = (state, isRevocable);
+        _state = state;
+        _isRevocable = isRevocable;
         _candidates = frameworks
             .Where(one => one.WantedCount > 0 && state.CanTry(UnitOf(one), state.Queues.Of(one.Name.Namespace!)))
             .ToLookup(one => state.Queues.Of(one.Name.Namespace!));
@@ -71,7 +72,8 @@ internal sealed class OfferRound
     /// <summary>Replaces the round's placements with offers.</summary>
     public void Finish()
     {
-        var (nodes, version) = (_state.Nodes, _state.Nodes.AvailabilityVersion);
+        var nodes = _state.Nodes;
+        var version = _state.Nodes.AvailabilityVersion;
         foreach (var (_, queue, unit, row, gpus, rest) in _placed)
         {
             unit.Unassign(nodes, row, gpus);
@@ -117,10 +119,12 @@ internal sealed class OfferRound
 
     private void Make(Placement[] together)
     {
-        var (nodes, framework) = (_state.Nodes, together[0].Framework);
+        var nodes = _state.Nodes;
+        var framework = together[0].Framework;
         var totals = together.SelectMany(one => one.Unit.Requests.Concat(one.Extra))
             .AggregateBy(request => request.Resource, 0L, (sum, request) => sum + request.Amount).ToDictionary();
-        var (pods, nodeName) = (nodes.ResourceId(PodDemand.Pods), nodes.AttributesOf(together[0].Row)!.Name);
+        var pods = nodes.ResourceId(PodDemand.Pods);
+        var nodeName = nodes.AttributesOf(together[0].Row)!.Name;
         totals[pods] = Math.Min(totals[pods], Offer.PodsMax);
         var portCount = (int)totals.GetValueOrDefault(nodes.ResourceId(NodeTable.DynamicPortsName));
         var offer = new HeldOffer(framework, _state.Offers.NewName(framework), nodeName,

@@ -18,7 +18,8 @@ internal sealed class Overtaking(int countMax, Func<ScheduledPod, bool> fitsBadl
     {
         // For each deferred pod, the value of passedCount at which it must be released.
         var deadlines = new PriorityQueue<int, long>();
-        var (passedCount, releasedCount) = (0L, 0);
+        var passedCount = 0L;
+        var releasedCount = 0;
         foreach (var pod in waiting)
         {
             var isInGang = pod.Gang is not null;

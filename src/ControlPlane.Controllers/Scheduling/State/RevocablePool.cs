@@ -68,7 +68,8 @@ internal sealed class RevocablePool(ClusterState state)
     private (long Cpu, long Memory) LentOn(string nodeName, RevocableCapacity report)
     {
         if (_lent.TryGetValue(nodeName, out var known)) return known;
-        var (cpu, memory) = (0L, 0L);
+        var cpu = 0L;
+        var memory = 0L;
         foreach (var pod in state.PodsOn(nodeName))
         {
             var view = pod.Pod.As<Pod>();

@@ -10,7 +10,8 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     /// <inheritdoc cref="ClusterState.Place"/>
     public List<ScheduledPod>? Place(int placementsMax)
     {
-        var (frameworks, returning) = (state.Frameworks.All, state.Offers.Returning);
+        var frameworks = state.Frameworks.All;
+        var returning = state.Offers.Returning;
         // Frameworks that decline or have just returned capacity sit out one round. They have the smallest shares, and
         // would otherwise pass it around among themselves forever.
         var placed = returning.Count == 0 ? null
@@ -29,7 +30,8 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     /// <summary>Runs a round on revocable capacity, for the pods and frameworks that found no regular one.</summary>
     private List<ScheduledPod>? PlaceRevocable(IEnumerable<ScheduledFramework> frameworks, int placementsMax)
     {
-        var (nodes, pool) = (state.Nodes, state.Revocable);
+        var nodes = state.Nodes;
+        var pool = state.Revocable;
         var queues = pool.Queues.ToHashSet();
         var asking = frameworks.Where(one => one is { View.Spec.Revocable: true, WantedCount: > 0 }
             && one.Unit.IsKnownUnschedulable(nodes) && pool.Admits(one.Size, state.Queues.Of(one.Name.Namespace!)))
@@ -38,7 +40,8 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         pool.Refresh();
         using var scope = nodes.ShareRevocable();
         var offers = new OfferRound(state, asking, isRevocable: true);
-        var (lines, candidates) = (new List<QueueBacklog>(), new List<List<ScheduledPod>>());
+        var lines = new List<QueueBacklog>();
+        var candidates = new List<List<ScheduledPod>>();
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node) continue;

@@ -112,14 +112,23 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
             _revivedAt = revision;
         }
 
-        (View, _size, _units, _wholeNodeDemand, _demandPausedUntil) = (view, size, default, null, null);
+        View = view;
+        _size = size;
+        _units = default;
+        _wholeNodeDemand = null;
+        _demandPausedUntil = null;
     }
 
     /// <param name="sign">1 to add a task, or -1 to remove it.</param>
     public void CountTask(ImmutableArray<ResourceAmount> requests, int sign)
     {
         TaskCount += sign;
-        if (sign > 0 && requests != _lastTask) (_lastTask, _wholeNodeDemand) = (requests, null);
+        if (sign > 0 && requests != _lastTask)
+        {
+            _lastTask = requests;
+            _wholeNodeDemand = null;
+        }
+
         Count(requests, sign);
     }
 
@@ -174,7 +183,11 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
             "It declines more than ten offers a second. Raise refuseSeconds, or set spec.tasks to 0 while it is idle.");
     }
 
-    public void BackOff(TimeSpan until, string reason) => (_backoffUntil, Backoff) = (until, reason);
+    public void BackOff(TimeSpan until, string reason)
+    {
+        _backoffUntil = until;
+        Backoff = reason;
+    }
 
     /// <summary>Ends the backoff and the refusals that are due. As in Mesos, a larger offer passes a refusal.</summary>
     /// <returns>Whether anything changed.</returns>

@@ -21,7 +21,8 @@ internal sealed class ScheduledPod
         Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
             ? condition.Message
             : null;
-        (Pod, Class) = (pod, podClass);
+        Pod = pod;
+        Class = podClass;
         Update(pod, podClass);
     }
 
@@ -167,7 +168,8 @@ internal sealed class ScheduledPod
         };
         Invariant.That(isLegal);
         Invariant.That(nodeName is null == next is SchedulingPhase.Untracked or SchedulingPhase.Waiting);
-        (Phase, NodeName) = (next, nodeName);
+        Phase = next;
+        NodeName = nodeName;
         if (nodeName is null || next == SchedulingPhase.Bound) NewPorts = [];
     }
 }

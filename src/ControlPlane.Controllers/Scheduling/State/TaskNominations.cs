@@ -57,7 +57,8 @@ internal sealed class TaskNominations(ClusterState state)
     public bool Promote()
     {
         if (_all.Count == 0) return false;
-        var (nodes, ready) = (state.Nodes, new List<TaskNomination>());
+        var nodes = state.Nodes;
+        var ready = new List<TaskNomination>();
         foreach (var task in _all.ToList())
         {
             var row = nodes.RowOf(task.NodeName);

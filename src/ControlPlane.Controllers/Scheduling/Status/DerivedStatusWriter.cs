@@ -29,7 +29,8 @@ internal sealed class DerivedStatusWriter(
         if (!_writing.IsCompleted || objects.Cache.Count == 0) return;
         if (_writing.Result && _writtenVersion == state.Version) return;
         if (_writtenAt is { } at && context.Time.GetElapsedTime(at) < Interval) return;
-        (_writtenAt, _writtenVersion) = (context.Time.GetTimestamp(), state.Version);
+        _writtenAt = context.Time.GetTimestamp();
+        _writtenVersion = state.Version;
         _writing = WriteAsync(statusesOf(state), cancellationToken);
     }
 

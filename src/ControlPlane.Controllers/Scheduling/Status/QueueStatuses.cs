@@ -67,7 +67,8 @@ internal static class QueueStatuses
     /// <summary>Returns the resources that each queue is entitled to. Queues without demand are absent.</summary>
     internal static Dictionary<QueueNode, Amounts> Entitlements(ClusterState state)
     {
-        var (shares, entitled) = (new QueueShares(state), new Dictionary<QueueNode, Amounts>());
+        var shares = new QueueShares(state);
+        var entitled = new Dictionary<QueueNode, Amounts>();
         foreach (var (node, (part, _)) in shares.Entitled)
         {
             AddUp(entitled, node, shares.Demands[node].Select(amount =>

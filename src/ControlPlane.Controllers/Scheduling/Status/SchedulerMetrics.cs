@@ -49,7 +49,8 @@ internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
             pending[reason.ToString()] += count;
         }
 
-        var (tree, entitled) = (state.Queues.Tree, QueueStatuses.Entitlements(state));
+        var tree = state.Queues.Tree;
+        var entitled = QueueStatuses.Entitlements(state);
         Samples[this] = new(pending,
             tree.All.ToDictionary(node => node.Name, node => tree.DominantShareOf(tree.UsageOf(node))),
             tree.All.ToDictionary(

@@ -37,7 +37,8 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             // A message written by a previous leader includes the advice, so compare by prefix.
             var isNew = pod.Reported != reason.Text && (pod.ReportedAt != default
                 || pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true);
-            (pod.Reported, pod.ReportedAt) = (reason.Text, now);
+            pod.Reported = reason.Text;
+            pod.ReportedAt = now;
             if (isNew) due.Add((pod, reason.ToString()));
         }
 

@@ -98,7 +98,8 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
     private async Task<KeysStatus> WaitAsync(
         string what, Func<KeysStatus, IReadOnlyList<string>> pendingIn, TimeSpan timeout, string remedy)
     {
-        var (started, shown) = (TimeProvider.System.GetTimestamp(), "");
+        var started = TimeProvider.System.GetTimestamp();
+        var shown = "";
         var last = await Poll.UntilAsync(() => CallAsync<KeysStatus>("status", new()), IsDone,
             PollInterval, timeout, TimeProvider.System, cancellationToken);
         return pendingIn(last) is { Count: > 0 } left

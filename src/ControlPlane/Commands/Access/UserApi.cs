@@ -118,7 +118,8 @@ internal sealed class UserApi(ApiConnection connection)
         var remaining = new List<string>();
         foreach (var binding in (await BindingsAsync(cancellationToken)).Where(binding => Names(binding, user)))
         {
-            var (@namespace, name) = (NamespaceOf(binding), binding.Text("metadata", "name"));
+            var @namespace = NamespaceOf(binding);
+            var name = binding.Text("metadata", "name");
             if (binding.Text("metadata", "labels", UserRecords.Label) == UserRecords.IdOf(user))
             {
                 await DeleteAsync(PathOf(@namespace, binding), cancellationToken);

@@ -40,7 +40,8 @@ internal static class UserCommand
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var (user, roleName) = (parsed.GetValue(name)!, parsed.GetValue(role)!);
+            var user = parsed.GetValue(name)!;
+            var roleName = parsed.GetValue(role)!;
             if (UserRecords.NameError(user) is { } error) throw new UsageException($"user name \"{user}\" {error}");
             var duration = lifetime.Get(parsed);
             var path = parsed.GetValue(output) ?? $"{user}.kubeconfig";

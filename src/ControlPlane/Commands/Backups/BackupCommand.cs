@@ -27,7 +27,8 @@ internal static class BackupCommand
             """) { file };
         keygen.SetAction(parsed =>
         {
-            var (path, key) = (parsed.GetValue(file)!, AgeKeys.NewPrivate());
+            var path = parsed.GetValue(file)!;
+            var key = AgeKeys.NewPrivate();
             if (path.Length == 0 || Path.Exists(path))
             {
                 throw new CommandException($"\"{path}\" is not a new file; a key is never overwritten");
@@ -85,7 +86,8 @@ internal static class BackupCommand
         var options = RestoreOptions.AddTo(restore);
         restore.SetAction(async (parsed, stop) =>
         {
-            var (target, keys) = (options.Read(parsed), AgeKeys.ReadFile("--identity", parsed.GetValue(identity)!));
+            var target = options.Read(parsed);
+            var keys = AgeKeys.ReadFile("--identity", parsed.GetValue(identity)!);
             string[] parts = [BackupArchive.Registry, BackupArchive.Pki];
             if (parts.Select(part => Path.Combine(target.Data, part)).FirstOrDefault(Path.Exists) is { } existing)
             {

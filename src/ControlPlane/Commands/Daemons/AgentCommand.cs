@@ -46,7 +46,8 @@ internal static class AgentCommand
 
             var directory = Path.GetFullPath(given.Get(AgentFlags.Data));
             using var taken = AgentDirectoryLock.Acquire(directory);
-            var (name, count) = (given.Find(AgentFlags.Name), given.FindValue(AgentFlags.SimulatedNodes));
+            var name = given.Find(AgentFlags.Name);
+            var count = given.FindValue(AgentFlags.SimulatedNodes);
             var scope = count is null ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
             var credentials = await ConnectAsync(directory, scope, given, log, stop);
             await using var connector = new AgentConnector(credentials, log);

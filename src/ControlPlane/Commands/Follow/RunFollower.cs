@@ -34,7 +34,8 @@ internal static class RunFollower
     private static async Task<(string Cause, string Command)> ExplainAsync(
         IResourceClient client, ILogSource logs, string @namespace, string? job, CancellationToken cancellationToken)
     {
-        var (cause, command) = ("", $"describe job/{job}");
+        var cause = "";
+        var command = $"describe job/{job}";
         try
         {
             var pods = await client.ListAsync(
@@ -69,9 +70,11 @@ internal static class RunFollower
     public static async Task<WorkflowRun> FollowAsync(IResourceClient client, ResourceObject latest, Terminal terminal,
         TextWriter progress, CancellationToken cancellationToken)
     {
-        var (key, printed) = (latest.Key, StepsOf(latest.As<WorkflowRun>()).ToHashSet());
+        var key = latest.Key;
+        var printed = StepsOf(latest.As<WorkflowRun>()).ToHashSet();
         var query = new ListQuery(key.Namespace, FieldSelector: $"metadata.name={key.Name}");
-        var (stream, run) = (CommandWatch.Create(terminal), latest.As<WorkflowRun>());
+        var stream = CommandWatch.Create(terminal);
+        var run = latest.As<WorkflowRun>();
         if (run.IsFinished) return run;
         // Watch from the write itself, because a history limit can delete the run as soon as it ends.
         stream.Revision = latest.ResourceVersion;

@@ -48,7 +48,8 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
     /// <exception cref="CommandException">A run failed. The other slots have still run.</exception>
     public async Task RunAsync(List<DateTimeOffset> slots, int parallelism, CancellationToken cancellationToken)
     {
-        var (output, failedCount) = (TextWriter.Synchronized(terminal.Out), 0);
+        var output = TextWriter.Synchronized(terminal.Out);
+        var failedCount = 0;
         var options =
             new ParallelOptions { MaxDegreeOfParallelism = parallelism, CancellationToken = cancellationToken };
         await Parallel.ForEachAsync(slots, options, async (slot, cancellation) =>

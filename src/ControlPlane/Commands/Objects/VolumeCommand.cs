@@ -64,11 +64,14 @@ internal static class VolumeCommand
         };
         return WithAction(command, terminal, () => VolumeOperation.Restores, async (spec, cluster, parsed, stop) =>
         {
-            (spec["node"], spec["replace"]) = (parsed.GetValue(node), parsed.GetValue(replace));
-            (spec["file"], spec["size"]) = (parsed.GetValue(file), parsed.GetValue(size));
+            spec["node"] = parsed.GetValue(node);
+            spec["replace"] = parsed.GetValue(replace);
+            spec["file"] = parsed.GetValue(file);
+            spec["size"] = parsed.GetValue(size);
             if (parsed.GetValue(backup)?.Split('/', 2) is { } parts)
             {
-                (spec["backup"], spec["backupNamespace"]) = (parts[^1], parts.Length > 1 ? parts[0] : null);
+                spec["backup"] = parts[^1];
+                spec["backupNamespace"] = parts.Length > 1 ? parts[0] : null;
             }
             else if (spec["file"] is null)
             {
@@ -136,7 +139,9 @@ internal static class VolumeCommand
     private static async Task FollowAsync(
         IResourceClient client, ResourceObject created, Terminal terminal, CancellationToken stop)
     {
-        var (watch, step, bytes) = (CommandWatch.Create(terminal), "", (Done: 0L, Total: 0L));
+        var watch = CommandWatch.Create(terminal);
+        var step = "";
+        var bytes = (Done: 0L, Total: 0L);
         JsonObject? status = null;
         watch.Revision = created.ResourceVersion;
         var result = await ProgressIndicator.ShowAsync(terminal, created.Name, WatchAsync(), bytes: () => bytes);

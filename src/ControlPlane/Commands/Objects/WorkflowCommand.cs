@@ -110,7 +110,9 @@ internal static class WorkflowCommand
     private static Command CreateBackfill(Terminal terminal)
     {
         var name = new Argument<string>("workflow") { Description = "The Workflow's name", HelpName = "WORKFLOW" };
-        var (from, to, parameters) = (Bound("--from", "first"), Bound("--to", "last"), ParameterOption());
+        var from = Bound("--from", "first");
+        var to = Bound("--to", "last");
+        var parameters = ParameterOption();
         var parallelism = new Option<int>("--parallelism")
         {
             Description = "The maximum number of runs at once",

@@ -34,14 +34,16 @@ internal static class RecommendCommand
             everywhere,
             minimum,
         };
-        var (json, options) = (JsonOutput.AddTo(command), ClusterOptions.AddTo(command));
+        var json = JsonOutput.AddTo(command);
+        var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var historyMin = minimum.Get(parsed);
             using var cluster = options.Connect(parsed, terminal);
             var place = parsed.GetValue(everywhere) ? null : cluster.Namespace;
             var workloads = await FindAsync(cluster, parsed.GetValue(names) ?? [], place, cancellationToken);
-            var (all, missing) = (new List<Recommendation>(), new SortedSet<string>(StringComparer.Ordinal));
+            var all = new List<Recommendation>();
+            var missing = new SortedSet<string>(StringComparer.Ordinal);
             foreach (var own in workloads.GroupBy(item => item.Namespace!).OrderBy(own => own.Key))
             {
                 var recommender = await ReadAsync(cluster, own.Key, cancellationToken);

@@ -37,7 +37,8 @@ public sealed class ImageLoadTests : IDisposable
         Assert.Empty(Read(null).BuildArgv([], []));
         foreach (var (name, _) in whole)
         {
-            var (nulled, absent) = (whole.DeepClone().AsObject(), whole.DeepClone().AsObject());
+            var nulled = whole.DeepClone().AsObject();
+            var absent = whole.DeepClone().AsObject();
             nulled[name] = null;
             absent.Remove(name);
             foreach (var program in (ImageExecConfig[])[Read(nulled), Read(absent)])

@@ -26,7 +26,8 @@ public sealed class ImagePullerTests : IDisposable
     public ImagePullerTests()
     {
         _store = new(_data, TimeProvider.System);
-        _puller = new(_store, new(new HttpMessageInvoker(_registry), RegistryAddresses.Default, TimeProvider.System));
+        _puller = new(_store,
+            new RegistryClient(new HttpMessageInvoker(_registry), RegistryAddresses.Default, TimeProvider.System));
     }
 
     public void Dispose()

@@ -32,7 +32,9 @@ public sealed class LayerTests : IDisposable
                 _ => new GnuTarEntry(TarEntryType.RegularFile, longName),
             };
             file.DataStream = new MemoryStream(Encoding.UTF8.GetBytes(new string('x', 700)));
-            (file.Uid, file.Gid, file.Mode) = (7, 8, (UnixFileMode)0x9ed);
+            file.Uid = 7;
+            file.Gid = 8;
+            file.Mode = (UnixFileMode)0x9ed;
             file.ModificationTime = DateTimeOffset.FromUnixTimeSeconds(1_700_000_000);
             writer.WriteEntry(file);
         }
@@ -136,7 +138,8 @@ public sealed class LayerTests : IDisposable
             Assert.Equal(0, FileSyscalls.MakeDirectory(at, name, 0x1c0));
             var inner = FileSyscalls.OpenAt(at, name, FileSyscalls.DirectoryOnly);
             _ = Native.Close(at);
-            (at, name) = (inner, new string('n', 100));
+            at = inner;
+            name = new string('n', 100);
             _ = Native.Close(FileSyscalls.OpenAt(at, "a\u00ffb", FileSyscalls.Create | Native.OpenWriteOnly, 0x180));
             Assert.Equal(0, FileSyscalls.MakeSymlink("/", at, "machine"));
         }
@@ -154,7 +157,8 @@ public sealed class LayerTests : IDisposable
     [InlineData("--sparse-version=1.0")]
     public void A_sparse_file_of_GNU_tar_is_unpacked(string format)
     {
-        var (source, archive) = (Path.Combine(_directory, "holes"), Path.Combine(_directory, "layer.tar"));
+        var source = Path.Combine(_directory, "holes");
+        var archive = Path.Combine(_directory, "layer.tar");
         using (var file = File.OpenHandle(source, FileMode.Create, FileAccess.Write))
         {
             // More segments than one header holds, and a hole at the end.

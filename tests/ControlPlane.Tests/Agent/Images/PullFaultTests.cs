@@ -68,7 +68,8 @@ public sealed class PullFaultTests
         await using var registry = await ScriptedRegistry.StartAsync();
         await using var rig = new PullRig();
         registry.Push("web", Image);
-        var (stalled, closed) = (new TaskCompletionSource(), new TaskCompletionSource());
+        var stalled = new TaskCompletionSource();
+        var closed = new TaskCompletionSource();
         registry.Intercept = async (context, content) =>
         {
             if (!content.SequenceEqual(Image.Layers[1])) return false;
@@ -151,7 +152,8 @@ public sealed class PullFaultTests
 
         public async Task<bool> InterceptAsync(HttpContext context, byte[] content)
         {
-            var (request, response) = (context.Request, context.Response);
+            var request = context.Request;
+            var response = context.Response;
             if (StepOf(request, content) != step || Injected >= Remaining) return false;
             Injected++;
             if (fault.EndsWith("in the body", StringComparison.Ordinal) && request.Method != "HEAD")

@@ -30,7 +30,7 @@ internal sealed class PullRig : IAsyncDisposable
         handler.UseProxy = false;
         _http = new(handler);
         Store = new(_data, Time);
-        Puller = new(Store, new(_http, RegistryAddresses.Parse(registries), Time));
+        Puller = new(Store, new RegistryClient(_http, RegistryAddresses.Parse(registries), Time));
         Images = new(Puller, new SecretReader(Secrets), new Journal(Events), Time);
     }
 

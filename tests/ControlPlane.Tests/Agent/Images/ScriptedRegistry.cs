@@ -85,7 +85,8 @@ internal sealed class ScriptedRegistry : IAsyncDisposable
 
     private async Task ServeAsync(HttpContext context)
     {
-        var (request, response) = (context.Request, context.Response);
+        var request = context.Request;
+        var response = context.Response;
         Requests.Enqueue($"{request.Method} {request.Path}{request.QueryString}");
         var path = (request.Path.StartsWithSegments(Moved, out var rest) ? rest : request.Path).Value!;
         var content = path == "/token" ? """{"token":"","access_token":"good"}"""u8.ToArray()
@@ -108,7 +109,8 @@ internal sealed class ScriptedRegistry : IAsyncDisposable
         else
         {
             var from = (int)(request.GetTypedHeaders().Range?.Ranges.First().From ?? 0);
-            (response.StatusCode, response.ContentLength) = (from > 0 ? 206 : 200, content.Length - from);
+            response.StatusCode = from > 0 ? 206 : 200;
+            response.ContentLength = content.Length - from;
             response.Headers["Docker-Content-Digest"] = ContentDigest.Of(content).ToString();
             if (request.Method != "HEAD") await response.Body.WriteAsync(content.AsMemory(from));
         }

@@ -13,7 +13,8 @@ internal sealed class TestImage
     private TestImage(JsonObject manifest, byte[] config, IReadOnlyList<byte[]> layers)
     {
         Manifest = Encoding.UTF8.GetBytes(manifest.ToJsonString());
-        (Config, Layers) = (config, layers);
+        Config = config;
+        Layers = layers;
     }
 
     public byte[] Manifest { get; }
@@ -43,7 +44,7 @@ internal sealed class TestImage
             },
         }.ToJsonString());
         var packed = layers.Select(layer => pack is null ? layer : pack(layer)).ToList();
-        return new(new()
+        return new(new JsonObject()
         {
             ["schemaVersion"] = 2,
             ["mediaType"] = "application/vnd.oci.image.manifest.v1+json",

@@ -112,7 +112,8 @@ public sealed class DnsTests
 
         // Preference 10, and "mx" followed by a pointer to "example.test" in the question.
         byte[] response = [.. query.Buffer, 0xc0, 12, 0, 15, 0, 1, 0, 0, 0, 60, 0, 7, 0, 10, 2, 109, 120, 0xc0, 17];
-        (response[2], response[7]) = (0x81, 1);
+        response[2] = 0x81;
+        response[7] = 1;
         await upstream.SendAsync(response, query.RemoteEndPoint);
         var result = (await answering)!;
         Assert.Equal(2, result[7]);

@@ -16,14 +16,16 @@ public sealed class SharedBudgetTests : IDisposable
     private NetworkCache Cache => new(_data.DirectoryPath);
 
     /// <summary>Returns budgets without tenant isolation. Their directory is absent, so nothing is saved.</summary>
-    internal static NodeBudgets Unsaved() => new(new(Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid()}")));
+    internal static NodeBudgets Unsaved() =>
+        new(new NetworkCache(Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid()}")));
 
     public void Dispose() => _data.Dispose();
 
     [Fact]
     public void No_sequence_of_changes_displaces_an_object_or_exceeds_a_limit()
     {
-        var (random, budget) = (new Random(1), new SharedBudget("rules", 1000, 200));
+        var random = new Random(1);
+        var budget = new SharedBudget("rules", 1000, 200);
         var costs = new Dictionary<(int Space, int Name), int>();
         var shortages = 0;
         for (var step = 0; step < 2000; step++)
@@ -98,13 +100,14 @@ public sealed class SharedBudgetTests : IDisposable
     [Fact]
     public void A_pod_whose_host_ports_were_skipped_does_not_get_them_by_being_adopted_first()
     {
-        var (first, second) = (PodWith("first", 3000), PodWith("second", 3000));
+        var first = PodWith("first", 3000);
+        var second = PodWith("second", 3000);
         var rules = new HostPortRules(Isolated(), Cache);
         Assert.Equal(3000, rules.Add(first, IPAddress.Loopback, isAdopted: false, out _).Length);
         Assert.Empty(rules.Add(second, IPAddress.Loopback, isAdopted: false, out var shortage));
         Assert.Equal("needs 3000 host ports, and its namespace may use 5000 in total", shortage);
 
-        rules = new(new(Cache), Cache);
+        rules = new(new NodeBudgets(Cache), Cache);
         Assert.Empty(rules.Add(second, IPAddress.Loopback, isAdopted: true, out _));
         Assert.NotEmpty(rules.Add(first, IPAddress.Loopback, isAdopted: true, out _));
         rules.Remove(first);
@@ -124,7 +127,8 @@ public sealed class SharedBudgetTests : IDisposable
     [Fact]
     public async Task A_load_balancer_keeps_its_port_from_an_older_one_after_a_restart()
     {
-        var (old, young) = (new ObjectName("red", "old"), new ObjectName("blue", "young"));
+        var old = new ObjectName("red", "old");
+        var young = new ObjectName("blue", "young");
         List<DnatRule> rules =
             [new(IPAddress.Loopback, DnatRule.Tcp, 9000, []) { PortUse = LoadBalancerUse.BoundByPod }];
         await using (var ports = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System))
@@ -140,7 +144,8 @@ public sealed class SharedBudgetTests : IDisposable
     [Fact]
     public async Task A_load_balancer_that_adds_an_unavailable_port_loses_no_port_to_another()
     {
-        var (blue, red) = (new ObjectName("blue", "web"), new ObjectName("red", "web"));
+        var blue = new ObjectName("blue", "web");
+        var red = new ObjectName("red", "web");
         var rule = new DnatRule(IPAddress.Loopback, DnatRule.Tcp, 9000, []) { PortUse = LoadBalancerUse.BoundByPod };
         await using var ports = new LoadBalancerPorts(one => one.Port == 9001, Cache, TimeProvider.System);
         Assert.Equal([red], (await ports.SetAsync([(blue, [rule]), (red, [rule])])).Keys);

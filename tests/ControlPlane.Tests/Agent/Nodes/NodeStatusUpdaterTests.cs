@@ -14,7 +14,7 @@ namespace ControlPlane.Tests.Agent.Nodes;
 public sealed class NodeStatusUpdaterTests
 {
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(40);
-    private readonly FakeTimeProvider _time = new(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
+    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
     private readonly List<(NodeStatusUpdater Shim, WatchedClock Clock)> _living = [];
 
     // The API uses the real clock: it batches Lease writes briefly, and the fake clock waits for those writes.
@@ -72,7 +72,8 @@ public sealed class NodeStatusUpdaterTests
         shim.SetGracePeriod(TimeSpan.FromSeconds(8));
         await AdvanceUntilAsync(
             () => (int?)_api.Find(Lease.Resource, "kube-node-lease", "n1")!["spec"]!["leaseDurationSeconds"] == 8);
-        var (start, before) = (_time.GetUtcNow(), Renewals());
+        var start = _time.GetUtcNow();
+        var before = Renewals();
         await AdvanceUntilAsync(() => Renewals() == before + 4);
 
         // Time advances in whole seconds whenever everything is idle, so a renewal can appear one second late.
@@ -145,7 +146,8 @@ public sealed class NodeStatusUpdaterTests
         await using var shim = CreateUpdater("agent-1");
         shim.Start();
         await AdvanceUntilAsync(() => shim.WhenRegistered.IsCompletedSuccessfully);
-        var (start, before) = (_time.GetUtcNow(), Renewals());
+        var start = _time.GetUtcNow();
+        var before = Renewals();
         await AdvanceUntilAsync(() =>
         {
             shim.OnHeartbeatAck(new(_time.GetUtcNow(), 0, 1, [], LeaseSeconds: 1000));

@@ -23,7 +23,8 @@ public sealed class ReclaimRuleTests
     private const string Revocable = "'controlplane.dev/revocable':'true'";
 
     private static readonly NodeIdentity Identity =
-        new("n1", "127.0.0.1", NodeCapacity.Parse("cpu=1,pods=3"), new(), new Dictionary<string, string>());
+        new("n1", "127.0.0.1", NodeCapacity.Parse("cpu=1,pods=3"), new NodeSystemInfo(),
+            new Dictionary<string, string>());
 
     private readonly UsageHistoryStore _history = new();
 
@@ -67,7 +68,8 @@ public sealed class ReclaimRuleTests
     [Fact]
     public async Task A_noisy_offer_is_written_once_a_minute_a_drop_at_once_and_none_without_the_feature()
     {
-        var (api, time) = (new TestApi(), new FakeTimeProvider());
+        var api = new TestApi();
+        var time = new FakeTimeProvider();
         var node = api.Create(Node.Resource, NodeDocument.Create(Identity, "id", default, time.GetUtcNow()));
         await using var reporter = new RevocableReporter(api, "n1", time, NullLogger.Instance);
         reporter.OnNodeChanged(node.As<Node>());
@@ -119,7 +121,8 @@ public sealed class ReclaimRuleTests
     public void Borrowers_hold_a_pod_slot_but_no_CPU()
     {
         var node = NodeDocument.Create(Identity, "id", default, default).Deserialize(Node.TypeInfo)!;
-        var (owner, borrower) = (PodOf("a"), PodOf("b", Revocable));
+        var owner = PodOf("a");
+        var borrower = PodOf("b", Revocable);
         Assert.Null(NodeFit.Check(borrower, node, [owner, borrower]));
         Assert.Null(NodeFit.Check(owner, node, [borrower, borrower]));
         Assert.Equal("OutOfcpu", NodeFit.Check(owner, node, [owner])?.Reason);

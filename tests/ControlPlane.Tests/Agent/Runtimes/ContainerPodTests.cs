@@ -116,8 +116,11 @@ public sealed class ContainerPodTests : IAsyncLifetime
         agent.Api.AddPod("shared", ImagePod("id -G; touch /part/new; stat -c %g /part/new",
             main => main["volumeMounts"] =
                 new JsonArray(Given.Parse("{'name':'data','mountPath':'/part','subPath':'a/b'}")),
-            spec => (spec["securityContext"], spec["volumes"]) = (Given.Parse("{'runAsUser':101,'fsGroup':9}"),
-                new JsonArray(Given.Parse("{'name':'data','emptyDir':{}}")))));
+            spec =>
+            {
+                spec["securityContext"] = Given.Parse("{'runAsUser':101,'fsGroup':9}");
+                spec["volumes"] = new JsonArray(Given.Parse("{'name':'data','emptyDir':{}}"));
+            }));
         foreach (var part in (string[])["folder", "link"])
         {
             agent.Api.AddPod(part, ImagePod("ls /part; grep -o '/part tmpfs.*size=1024k' /proc/mounts",
@@ -128,8 +131,10 @@ public sealed class ContainerPodTests : IAsyncLifetime
                     spec["volumes"] = new JsonArray(
                         Given.Parse("{'name':'data','emptyDir':{'medium':'Memory','sizeLimit':'1Mi'}}"));
                     spec["initContainers"] = ImagePod("mkdir -p /data/folder/etc/own; ln -s / /data/link", before =>
-                        (before["name"], before["volumeMounts"]) = ("before", new JsonArray(Mount("data"))))
-                        ["containers"]!.DeepClone();
+                    {
+                        before["name"] = "before";
+                        before["volumeMounts"] = new JsonArray(Mount("data"));
+                    })["containers"]!.DeepClone();
                 }));
         }
 

@@ -124,7 +124,8 @@ public abstract class ContainerTests(AgentRuntime runtime) : RuntimeTests(runtim
     public async Task The_volumes_of_an_image_are_writable_in_a_read_only_root()
     {
         var data = TestImage.DirectoryEntry("data");
-        (data.Uid, data.Gid) = (101, 102);
+        data.Uid = 101;
+        data.Gid = 102;
         Node.AddImage("database", RuntimeNode.Busybox(RuntimeNode.Parse("{User: web, Volumes: {/data: {}, /new: {}}}"),
             TestImage.Layer(data, TestImage.Text("data/seed", "x"))));
         Assert.Equal("saved seed /new read-only\n", await Node.RunAsync("p", """

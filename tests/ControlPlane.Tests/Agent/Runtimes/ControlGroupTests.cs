@@ -94,7 +94,8 @@ public sealed class ControlGroupTests : IDisposable
     [Fact]
     public void Huge_and_absent_values_stay_in_the_ranges_of_the_kernel()
     {
-        var (huge, none) = (CgroupLimits.Of(0, long.MaxValue, long.MaxValue), CgroupLimits.Of(0, 0, 0));
+        var huge = CgroupLimits.Of(0, long.MaxValue, long.MaxValue);
+        var none = CgroupLimits.Of(0, 0, 0);
         Assert.Equal((Environment.ProcessorCount * 100_000L, 262_144, 10_000),
             (huge.CpuQuotaMicroseconds, huge.CpuShares, huge.CpuWeight));
         Assert.Equal((0, 2, 1), (none.CpuQuotaMicroseconds, none.CpuShares, none.CpuWeight));

@@ -116,7 +116,8 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
     private static TarEntry DataDirectory()
     {
         var data = TestImage.DirectoryEntry("data");
-        (data.Uid, data.Gid) = (101, 102);
+        data.Uid = 101;
+        data.Gid = 102;
         return data;
     }
 

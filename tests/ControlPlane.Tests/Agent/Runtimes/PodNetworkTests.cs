@@ -82,7 +82,8 @@ public sealed class PodNetworkTests : IAsyncLifetime
             main["ports"] = new JsonArray(new JsonObject { ["containerPort"] = 80, ["hostPort"] = 8_043 });
         }));
         agent.Api.AddPod("hidden", PodOf(Server, main => main["env"] = Variables(("ONLY", "1"), ("PORT", "81"))));
-        var (a, b) = (await ReadyAsync(agent, "a"), await ReadyAsync(agent, "b"));
+        var a = await ReadyAsync(agent, "a");
+        var b = await ReadyAsync(agent, "b");
         await agent.UntilAsync("hidden", "Running");
         var range = IPNetwork.Parse(agent.Api.Find<Node>(null, "n1")!.Spec.PodCIDR!);
         Assert.True(range.Contains(IPAddress.Parse(a)) && range.Contains(IPAddress.Parse(b)) && a != b);
@@ -163,7 +164,8 @@ public sealed class PodNetworkTests : IAsyncLifetime
         await using var agent = await StartAsync();
         agent.Api.AddPod("a", PodOf(Server, WithProbe));
         agent.Api.AddPod("b", PodOf(Server, WithProbe));
-        var (a, b) = (await ReadyAsync(agent, "a"), await ReadyAsync(agent, "b"));
+        var a = await ReadyAsync(agent, "a");
+        var b = await ReadyAsync(agent, "b");
         var service = agent.Api.Create(Service.Resource, new()
         {
             ["metadata"] = new JsonObject { ["name"] = "web", ["namespace"] = "default" },

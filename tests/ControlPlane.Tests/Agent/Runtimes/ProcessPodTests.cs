@@ -119,7 +119,8 @@ public sealed class ProcessPodTests
         agent.Api.AddPod("polite", Sh("trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done"));
         agent.Api.AddPod("stubborn", Sh("trap '' TERM; echo up; while :; do sleep 0.05; done"));
         await UntilAsync(() => IsUp(agent, "polite") && IsUp(agent, "stubborn"), () => agent.Dump("stubborn"));
-        var (politeLog, stubbornUid) = (LogPath(agent, "polite"), agent.Pod("stubborn")!["metadata"]!["uid"]);
+        var politeLog = LogPath(agent, "polite");
+        var stubbornUid = agent.Pod("stubborn")!["metadata"]!["uid"];
         agent.Api.DeletePod("polite", 30);
         await UntilAsync(() => agent.Pod("polite") is null, () => agent.Dump("polite"));
         agent.Api.DeletePod("stubborn", 1);

@@ -33,7 +33,8 @@ public sealed class RuntimeComparisonTests
     public async Task A_program_sees_the_same_under_both_runtimes_except_for_the_documented_differences()
     {
         if (RuntimeNode.Missing(AgentRuntime.Oci) is { } missing) Assert.Skip(missing);
-        var (ours, theirs) = (await ObserveAsync(AgentRuntime.Images), await ObserveAsync(AgentRuntime.Oci));
+        var ours = await ObserveAsync(AgentRuntime.Images);
+        var theirs = await ObserveAsync(AgentRuntime.Oci);
         Assert.True(ours.Intersect(theirs).Count() > 100, string.Join('\n', ours));
 
         // The first column of the table in the docs lists the prefixes of the lines that may differ.

@@ -142,7 +142,8 @@ public abstract class SpecFieldTests(AgentRuntime runtime) : RuntimeTests(runtim
             status.Items(list).First().TryGetTime(out var time, "state", "running", "startedAt") ? time : default;
         Assert.True(StartOf("containerStatuses") - StartOf("initContainerStatuses") >= TimeSpan.FromSeconds(1));
 
-        var (log, clock) = ($"{Node.DirectoryOf("p")}/logs/main/0.log", System.Diagnostics.Stopwatch.StartNew());
+        var log = $"{Node.DirectoryOf("p")}/logs/main/0.log";
+        var clock = System.Diagnostics.Stopwatch.StartNew();
         await using var file = new FileStream(log, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
         Agent.Api.DeletePod("p", 100);
         await TestAgent.UntilAsync(() => file.Length > 0, () => "the container is stopped");

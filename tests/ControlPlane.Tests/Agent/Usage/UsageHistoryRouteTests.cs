@@ -32,7 +32,8 @@ public sealed class UsageHistoryRouteTests(ServerFixture server) : IClassFixture
     [Trait("Speed", "Slow")]
     public async Task The_history_of_a_deleted_pod_survives_a_restart_of_the_agent()
     {
-        var (space, data) = (await server.NewNamespaceAsync(), TestAgent.NewDirectory());
+        var space = await server.NewNamespaceAsync();
+        var data = TestAgent.NewDirectory();
         await File.WriteAllTextAsync(Path.Combine(data, "usage-history"), "torn by a power loss");
         await using var first = await StartAgentAsync(data);
         var pods = $"/api/v1/namespaces/{space}/pods";

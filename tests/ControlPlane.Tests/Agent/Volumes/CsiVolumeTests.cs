@@ -8,6 +8,8 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Csi;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Tests.Agent.Devices;
 using ControlPlane.Tests.Agent.Plugins;
 using ControlPlane.Tests.Agent.Runtimes;
@@ -72,7 +74,8 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     public async Task A_failure_is_reported_and_a_mount_that_the_driver_leaves_keeps_its_files_and_its_pod()
     {
         await StartAsync("attachRequired: false");
-        (_fails, _skips) = ("Publish", "Unpublish");
+        _fails = "Publish";
+        _skips = "Unpublish";
         AddPod("p", "data", "sleep 100");
         await _cluster.UntilEventAsync("NodePublishVolume of driver d.test failed with Internal: broken");
         _fails = "none";
@@ -151,7 +154,8 @@ public sealed class CsiVolumeTests : IAsyncDisposable
         await _agent.UntilAsync("p", "Running");
 
         // The watch delivers the start of the deletion after the pod is gone, and its end later still.
-        var (start, end) = (new TaskCompletionSource(), new TaskCompletionSource());
+        var start = new TaskCompletionSource();
+        var end = new TaskCompletionSource();
         if (isReplayed)
         {
             _cluster.Api.DelayOfChange = change => change.Type == WatchEventType.Deleted ? end.Task : start.Task;
@@ -274,7 +278,8 @@ public sealed class CsiVolumeTests : IAsyncDisposable
         Assert.Throws<IOException>(() => ArgumentsFor("--bind"));
 
         static string[] ArgumentsFor(string server) => NfsMounter.ArgumentsOf(
-            new(new(), new(), new() { Spec = new() { Nfs = new(server, "/a", true), MountOptions = ["bg"] } }), "/t");
+            new(new Pod(), new Volume(),
+                new PersistentVolume { Spec = new() { Nfs = new(server, "/a", true), MountOptions = ["bg"] } }), "/t");
     }
 
     public async ValueTask DisposeAsync()
@@ -319,7 +324,8 @@ public sealed class CsiVolumeTests : IAsyncDisposable
             pod =>
             {
                 var volume = RuntimeNode.Parse($"{{name: v, persistentVolumeClaim: {{claimName: {claim}}}}}");
-                (pod["volumes"], pod["terminationGracePeriodSeconds"]) = (new JsonArray(volume), grace);
+                pod["volumes"] = new JsonArray(volume);
+                pod["terminationGracePeriodSeconds"] = grace;
                 pod["containers"]![0]!["resources"] = RuntimeNode.Parse($"limits: {{{limits}}}");
                 pod["securityContext"] = RuntimeNode.Parse("fsGroup: 7");
             }));

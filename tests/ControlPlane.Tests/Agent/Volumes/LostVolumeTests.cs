@@ -24,7 +24,8 @@ public sealed class LostVolumeTests
         await agent.UntilAsync("writer", "Succeeded");
         await UntilRecordedAsync(agent.Api);
 
-        var (directory, copy) = (Path.Combine(agent.Data, "volumes", "pvc-1"), Path.Combine(agent.Data, "copy"));
+        var directory = Path.Combine(agent.Data, "volumes", "pvc-1");
+        var copy = Path.Combine(agent.Data, "copy");
         Directory.Move(directory, copy);
         AddPod(agent.Api, "reader", "cat /tmp/data/file");
         await UntilEventAsync(agent.Api, "FailedMount", $"its directory {directory} is lost");

@@ -68,7 +68,8 @@ public sealed class TokenVolumeTests : IDisposable
     [Fact]
     public async Task A_pod_from_an_agent_without_tokens_restarts_without_a_server()
     {
-        (_server.Status, _hasRun) = (HttpStatusCode.InternalServerError, true);
+        _server.Status = HttpStatusCode.InternalServerError;
+        _hasRun = true;
         Assert.Null(await FileAsync());
     }
 

@@ -76,7 +76,8 @@ public sealed class LanguageTests
     {
         var mark = Marks.First(line.Contains);
         var at = line.LastIndexOf(mark, StringComparison.Ordinal);
-        var (text, wanted) = (line[..at], line[(at + mark.Length)..].Trim());
+        var text = line[..at];
+        var wanted = line[(at + mark.Length)..].Trim();
         var found = Expression.Compile(text, [], out var fault) is { } expression
             ? expression.Run(new(1_000_000))
             : fault;

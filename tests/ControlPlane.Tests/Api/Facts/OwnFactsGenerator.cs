@@ -48,7 +48,8 @@ internal sealed class OwnFactsGenerator
 
     private void AddKind(Type type)
     {
-        var (kind, name) = (KindOf(type)!, AddRecord(type));
+        var kind = KindOf(type)!;
+        var name = AddRecord(type);
         if (kind.Since > 0) _levels.ObjectOrNew(name)[""] = kind.Since;
         if (kind.Name.Contains('/'))
         {
@@ -83,7 +84,8 @@ internal sealed class OwnFactsGenerator
 
     private string AddRecord(Type type)
     {
-        var (kind, name) = (KindOf(type), Package + type.Name);
+        var kind = KindOf(type);
+        var name = Package + type.Name;
         if (!_records.TryAdd(name, type))
         {
             Assert.True(_records[name] == type, $"{type} and {_records[name]} share a schema name; rename one");
@@ -129,7 +131,12 @@ internal sealed class OwnFactsGenerator
             message[field] = new JsonArray(message.Count + 1, shape.Protobuf);
         }
 
-        if (isKind) (properties["apiVersion"], properties["kind"]) = (Typed("string"), Typed("string"));
+        if (isKind)
+        {
+            properties["apiVersion"] = Typed("string");
+            properties["kind"] = Typed("string");
+        }
+
         var schema = Typed("object", "properties", Sorted(properties));
         if (isKind)
         {
@@ -194,7 +201,7 @@ internal sealed class OwnFactsGenerator
     private static bool IsCollection(Type type) => type.IsGenericType && type.IsAssignableTo(typeof(IEnumerable));
 
     private static Shape Reference(string name) =>
-        new(new() { ["$ref"] = name }, name.Replace(Package, "").Replace("io.k8s.", "k8s.io."));
+        new(new JsonObject() { ["$ref"] = name }, name.Replace(Package, "").Replace("io.k8s.", "k8s.io."));
 
     private static Shape ListOf(Shape item) => new(Typed("array", "items", item.Schema), $"repeated {item.Protobuf}");
 

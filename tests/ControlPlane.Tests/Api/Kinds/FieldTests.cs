@@ -92,7 +92,9 @@ public sealed class FieldTests
         foreach (var field in type.OrderedFields)
         {
             if (field.Name == "metadata" || (isKind && field.Name is "apiVersion" or "kind")) continue;
-            var (at, row, item) = (path + field.Name, Find(name, field.Name), field.Node.Element ?? field);
+            var at = path + field.Name;
+            var row = Find(name, field.Name);
+            var item = field.Node.Element ?? field;
             if (row is { Heading: Informational or Unwritten }) continue;
             if (row is null && !(isKind && field.Name is "spec" or "status"))
             {

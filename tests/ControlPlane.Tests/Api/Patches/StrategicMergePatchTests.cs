@@ -96,7 +96,8 @@ public sealed class StrategicMergePatchTests
     {
         var document = (JsonObject)JsonNode.Parse("""{"spec":{"containers":[{"name":"x"},{"name":"y"}]}}""")!;
         var patch = JsonNode.Parse("""{"spec":{"$setElementOrder/containers":[{"name":"y"},{"name":"x"}],"containers":[{"name":"y","image":"1"}]}}""")!;
-        var (documentBefore, patchBefore) = (document.ToJsonString(), patch.ToJsonString());
+        var documentBefore = document.ToJsonString();
+        var patchBefore = patch.ToJsonString();
         Patch.Apply(PatchKind.StrategicMerge, document, patch, Pods);
         Assert.Equal(documentBefore, document.ToJsonString());
         Assert.Equal(patchBefore, patch.ToJsonString());

@@ -14,7 +14,9 @@ public sealed class MissingListTests
     {
         var views = KindTable.Rows.Select(row => row.View).OfType<Type>()
             .Select(view => (JsonTypeInfo)view.GetProperty("TypeInfo")!.GetValue(null)!).Append(Shelf.TypeInfo);
-        var (open, seen, count) = (new Stack<JsonTypeInfo>(views), new HashSet<Type>(), 0);
+        var open = new Stack<JsonTypeInfo>(views);
+        var seen = new HashSet<Type>();
+        var count = 0;
         while (open.TryPop(out var type))
         {
             if (!seen.Add(type.Type)) continue;

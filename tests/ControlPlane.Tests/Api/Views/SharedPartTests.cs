@@ -43,7 +43,8 @@ public sealed class SharedPartTests
     [Fact]
     public void Siblings_keep_their_own_containers_also_through_copies()
     {
-        var (first, second) = (StatusWith("first"), StatusWith("second"));
+        var first = StatusWith("first");
+        var second = StatusWith("second");
 
         Assert.Equal("first", (first with { Phase = "Failed" }).ContainerStatuses.Single().ContainerID);
         Assert.Equal("second", second.ContainerStatuses.Single().ContainerID);

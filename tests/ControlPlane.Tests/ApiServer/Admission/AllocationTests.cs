@@ -22,7 +22,8 @@ public sealed class AllocationTests(ServerFixture server) : IClassFixture<Server
     [InlineData(5_000)]
     public void The_index_reads_only_what_has_changed_in_either_direction(int count)
     {
-        var (store, reads) = (new StoreState(historyBytesMax: 1 << 16), 0);
+        var store = new StoreState(historyBytesMax: 1 << 16);
+        var reads = 0;
         var prefix = Keys.Text(ObjectKeys.Prefix(Service.Resource, null));
         var index = new AllocationIndex<int>(Service.Resource, record =>
         {

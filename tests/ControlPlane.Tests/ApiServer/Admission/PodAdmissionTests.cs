@@ -61,7 +61,8 @@ public sealed class PodAdmissionTests
         await Assert.ThrowsAsync<ApiException>(() => api.PatchAsync(pod.Key, $"spec: {{{Plain}}}"));
 
         // A plug-in would replace a pod that differs from its manifest.
-        var (applied, stored) = (TestPipeline.Parse(manifest), pod.ToDocument());
+        var applied = TestPipeline.Parse(manifest);
+        var stored = pod.ToDocument();
         Assert.Empty(ThreeWayMerge.Difference(stored, ThreeWayMerge.Merge(applied, applied, stored, Pod.Resource)));
     }
 

@@ -64,7 +64,8 @@ public sealed class AuditTests : IAsyncDisposable
     public async Task A_catch_all_rule_logs_no_credential(string method, string path, string? body, int code)
     {
         await StartAsync("{level: RequestResponse}");
-        var (created, sent) = (await SendAsync("POST", Secrets, Secret), await SendAsync(method, path, body));
+        var created = await SendAsync("POST", Secrets, Secret);
+        var sent = await SendAsync(method, path, body);
         Assert.Equal(("a", code), (created.Text("objectRef", "name"), sent.Number("responseStatus", "code")));
         Assert.DoesNotMatch("hunter2|aHVudGVyM", $"{created}{sent}");
     }

@@ -115,7 +115,8 @@ public sealed class RbacTests(ServerFixture server) : IClassFixture<ServerFixtur
         var space = await server.NewNamespaceAsync();
         await server.BindAsync(space, space, "ClusterRole", "admin");
         using var user = server.As(space);
-        var (roles, bindings) = (RbacSetup.PathOf("Role", space), RbacSetup.PathOf("RoleBinding", space));
+        var roles = RbacSetup.PathOf("Role", space);
+        var bindings = RbacSetup.PathOf("RoleBinding", space);
         const string Quotas = "rules: [{apiGroups: [''], resources: [resourcequotas], verbs: [get, patch, delete]}]";
         Assert.Equal(201, await user.CodeAsync(
             "POST", roles, "metadata: {name: a}, rules: [{apiGroups: [''], resources: [pods/log], verbs: [get]}]"));

@@ -28,7 +28,8 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
         using var joe = server.Client(ServerFixture.NobodyToken);
         var groups = (await joe.ResponseAsync("GET", "/apis")).Response.Items("groups");
         var roots = groups.SelectMany(group => group.Items("versions")).Select(one => $"/apis/{one["groupVersion"]}");
-        var (allowed, count) = (new List<string>(), 0);
+        var allowed = new List<string>();
+        var count = 0;
         foreach (var root in roots.Append("/api/v1"))
         {
             var resources = (await joe.ResponseAsync("GET", root)).Response.Items("resources");
@@ -134,7 +135,8 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
             return Methods.Select(method => (method, $"{root}{scope}/{parent}/x/{subresource}"));
         }
 
-        var (plural, collection) = (resource.Text("name"), $"{root}{scope}/{resource.Text("name")}");
+        var plural = resource.Text("name");
+        var collection = $"{root}{scope}/{resource.Text("name")}";
         return Methods.SelectMany(method => new[] { (method, collection), (method, $"{collection}/x") })
             .Concat([("GET", $"{root}/{plural}"), ("GET", $"{collection}?watch=1"), ("GET", $"{root}/watch/{plural}")]);
     }

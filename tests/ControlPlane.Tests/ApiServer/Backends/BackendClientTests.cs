@@ -114,6 +114,7 @@ public sealed class BackendClientTests : IAsyncLifetime
 
     private async Task<string> PostAsync(string bundle, string service = "backend") => Encoding.UTF8.GetString(
         await _client.PostAsync(
-            new($"https://{service}.default.svc:443", new("default", service, 443), bundle, false), "{}"u8.ToArray(),
+            new($"https://{service}.default.svc:443", new ServiceTarget("default", service, 443), bundle, false),
+                "{}"u8.ToArray(),
             TimeSpan.FromSeconds(10), default));
 }

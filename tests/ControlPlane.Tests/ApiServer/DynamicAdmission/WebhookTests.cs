@@ -29,8 +29,11 @@ public sealed class WebhookTests : IAsyncLifetime
 
     private string Calls => string.Join(' ', _backend.Reviews.Select(review => review.Name));
 
-    public async ValueTask InitializeAsync() =>
-        (_backend, _api) = (await FakeBackend.StartAsync(), await TestPipeline.StartAsync());
+    public async ValueTask InitializeAsync()
+    {
+        _backend = await FakeBackend.StartAsync();
+        _api = await TestPipeline.StartAsync();
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -73,7 +76,8 @@ public sealed class WebhookTests : IAsyncLifetime
     [Fact]
     public async Task Validating_webhooks_are_called_in_parallel()
     {
-        var (count, both) = (0, new TaskCompletionSource());
+        var count = 0;
+        var both = new TaskCompletionSource();
         await ValidatingAsync(
             $"{_backend.Webhook("a", MeetAsync)}, {Everything}", $"{_backend.Webhook("b", MeetAsync)}, {Everything}");
         await _api.CreateAsync(ConfigMap.Resource, "c", "data: {}").WaitAsync(ServerFixture.Deadline);
@@ -187,7 +191,8 @@ public sealed class WebhookTests : IAsyncLifetime
     public async Task Only_a_matching_rule_turns_a_fast_path_off(string resources, bool status, bool binding)
     {
         await ValidatingAsync($"{Dead()}, {Rules(resources)}");
-        var (chain, view) = (_api.Pipeline.Admission, _api.Pipeline.Context.Store.Latest);
+        var chain = _api.Pipeline.Admission;
+        var view = _api.Pipeline.Context.Store.Latest;
         Assert.Equal(status, chain.AllowsFastPath(view, new(Pod.Resource, "status", AdmissionOperation.Update)));
         Assert.Equal(binding, chain.AllowsFastPath(view, new(Pod.Resource, "binding", AdmissionOperation.Create)));
     }

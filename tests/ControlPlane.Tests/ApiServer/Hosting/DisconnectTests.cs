@@ -17,7 +17,8 @@ public sealed class DisconnectTests
     public async Task A_request_that_is_reset_during_its_upload_is_recorded_as_499(string path)
     {
         using var scratch = new Scratch();
-        var (pki, log) = (PkiDirectory.OpenOrCreate(scratch["s"], ["127.0.0.1"], TimeProvider.System), new Log(path));
+        var pki = PkiDirectory.OpenOrCreate(scratch["s"], ["127.0.0.1"], TimeProvider.System);
+        var log = new Log(path);
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { ServerCertificate = pki.Certificate, Nodes = pki.Nodes, Logging = log },
             new LocalStore(), CancellationToken.None);

@@ -8,7 +8,8 @@ public sealed class HeaderBudgetTests
     [Fact]
     public async Task Open_requests_with_large_headers_share_a_budget_that_small_ones_do_not_need()
     {
-        var (budget, responded) = (new HeaderBudget(), new TaskCompletionSource());
+        var budget = new HeaderBudget();
+        var responded = new TaskCompletionSource();
         var line = new string('a', 4000);
         async Task<int> SendAsync(int lineCount)
         {

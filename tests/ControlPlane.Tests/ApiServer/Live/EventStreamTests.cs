@@ -103,7 +103,8 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
 
     private static async Task<(string Id, JsonNode Data)> NextAsync(StreamReader reader)
     {
-        var (id, data) = (await LineAsync(reader), await LineAsync(reader));
+        var id = await LineAsync(reader);
+        var data = await LineAsync(reader);
         Assert.StartsWith("id: ", id);
         Assert.StartsWith("data: ", data);
         Assert.Equal("", await LineAsync(reader));

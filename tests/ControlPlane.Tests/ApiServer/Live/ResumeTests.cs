@@ -65,7 +65,9 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
     // Follows a writer over several connections, and compares the client's state with the server's.
     private async Task FollowAsync(string @namespace, int seed, Func<Seen, int, Task> follow)
     {
-        var (random, seen, cutCount) = (new Random(seed), new Seen(), 0);
+        var random = new Random(seed);
+        var seen = new Seen();
+        var cutCount = 0;
         var writing = WriteAsync(@namespace, seed);
         while (!seen.HasLast)
         {
@@ -83,7 +85,8 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
 
     private async Task WriteAsync(string @namespace, int seed)
     {
-        var (random, path) = (new Random(seed), $"/api/v1/namespaces/{@namespace}/configmaps");
+        var random = new Random(seed);
+        var path = $"/api/v1/namespaces/{@namespace}/configmaps";
         var present = new HashSet<string>();
         for (var number = 0; number < WriteCount; number++)
         {

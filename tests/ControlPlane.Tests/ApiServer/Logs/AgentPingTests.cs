@@ -40,7 +40,8 @@ public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerF
 
         RelayedAgent Connect()
         {
-            RelayedAgent agent = new(1, new(null!, time), null!, time, default) { ConnectedAt = time.GetTimestamp() };
+            RelayedAgent agent = new(1, new RelayLink(null!, time), null!, time,
+                default) { ConnectedAt = time.GetTimestamp() };
             connections.Register(agent, ["n"]);
             return agent;
         }
@@ -70,7 +71,8 @@ public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerF
 
         RelayedAgent Connect(string node)
         {
-            RelayedAgent agent = new(1, new(null!, time), null!, time, default) { ConnectedAt = time.GetTimestamp() };
+            RelayedAgent agent = new(1, new RelayLink(null!, time), null!, time,
+                default) { ConnectedAt = time.GetTimestamp() };
             connections.Register(agent, [node]);
             return agent;
         }

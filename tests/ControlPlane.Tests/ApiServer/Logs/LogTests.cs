@@ -54,7 +54,8 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
         await using var agent = await FakeAgent.ConnectAsync(server, "sim-00001");
         var reading = server.Admin.GetStringAsync($"/api/v1/namespaces/{@namespace}/pods/p/log");
         var request = await agent.NextAsync();
-        var (id, half) = (request.OpenLog!.Id, request.Window!.Value / 2);
+        var id = request.OpenLog!.Id;
+        var half = request.Window!.Value / 2;
         for (var count = 1; count <= 3 * half; count++)
         {
             await agent.SendAsync(id, "x");

@@ -51,8 +51,10 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
     public async Task An_agent_accesses_only_the_CSI_objects_and_secrets_of_its_own_volumes()
     {
         const string Storage = "/apis/storage.k8s.io/v1";
-        var (team, system) = (await server.NewNamespaceAsync(), await server.NewNamespaceAsync());
-        var (space, secrets) = ($"/api/v1/namespaces/{team}", $"/api/v1/namespaces/{system}/secrets");
+        var team = await server.NewNamespaceAsync();
+        var system = await server.NewNamespaceAsync();
+        var space = $"/api/v1/namespaces/{team}";
+        var secrets = $"/api/v1/namespaces/{system}/secrets";
         using var agent = server.Client(ServerFixture.NodeToken);
         await CreateAsync(secrets, "controller", "type: Opaque");
         foreach (var (name, volume, node) in new[] { ("a", "a", "n1"), ("b", "b", "n2"), ("unbound", "b", "n1") })

@@ -20,7 +20,7 @@ public sealed class OidcTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _fake = new(_backend = await FakeBackend.StartAsync());
-        _provider = new(new(_fake.Issuer, FakeIdentityProvider.ClientId)
+        _provider = new(new OidcOptions(_fake.Issuer, FakeIdentityProvider.ClientId)
         {
             Authorities = [X509Certificate2.CreateFromPem(FakeIdentityProvider.CaPem)],
             ClientSecret = FakeIdentityProvider.ClientSecret,

@@ -51,7 +51,8 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
     public async Task A_token_that_was_altered_or_is_not_signed_is_rejected()
     {
         await CreateAccountAsync();
-        var (one, other) = ((await TokenAsync()).Split('.'), (await TokenAsync()).Split('.'));
+        var one = (await TokenAsync()).Split('.');
+        var other = (await TokenAsync()).Split('.');
         var none = Base64Url.EncodeToString("""{"alg":"none"}"""u8);
         Assert.Equal(200, await StatusWithAsync(string.Join('.', one)));
         foreach (var token in (string[])[
@@ -72,7 +73,8 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
         var collection = kind == "Node" ? "/api/v1/nodes" : $"{Root}/secrets";
         Task CreateBoundAsync() => kind == "Pod" ? CreatePodAsync("x", "") : CreateAsync(collection, "x");
         await CreateBoundAsync();
-        var (cached, unused) = (await TokenAsync(BoundTo(kind, "x")), await TokenAsync(BoundTo(kind, "x")));
+        var cached = await TokenAsync(BoundTo(kind, "x"));
+        var unused = await TokenAsync(BoundTo(kind, "x"));
         Assert.Equal(200, await StatusWithAsync(cached));
 
         Assert.Equal(200, (await server.SendAsync("DELETE", Path.Combine(Root, deleted))).Code);
@@ -168,8 +170,10 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
     [Fact]
     public async Task A_cached_token_expires_and_an_older_key_still_verifies()
     {
-        var (store, time) = (new LocalStore(), new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56)));
-        var (old, current) = (RandomNumberGenerator.GetBytes(32), Enumerable.Repeat((byte)0xff, 32).ToArray());
+        var store = new LocalStore();
+        var time = new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56));
+        var old = RandomNumberGenerator.GetBytes(32);
+        var current = Enumerable.Repeat((byte)0xff, 32).ToArray();
         byte[][] onlyOld = [old], both = [current, old];
         var before = new TokenIssuer(() => onlyOld, time);
         await using var host = await ApiServerHost.StartAsync(

@@ -8,8 +8,8 @@ public sealed class EventConversionTests(ServerFixture server) : IClassFixture<S
     public async Task Events_are_one_set_under_both_apis()
     {
         var @namespace = await server.NewNamespaceAsync();
-        var (core, later) = (
-            $"/api/v1/namespaces/{@namespace}/events", $"/apis/events.k8s.io/v1/namespaces/{@namespace}/events");
+        var core = $"/api/v1/namespaces/{@namespace}/events";
+        var later = $"/apis/events.k8s.io/v1/namespaces/{@namespace}/events";
         var (code, made) = await server.SendAsync("POST", later, $$$"""
             {"metadata":{"name":"e"},"eventTime":"2026-01-02T03:04:05.000000Z","reportingController":"x.io/y","reportingInstance":"y-1","action":"Act","reason":"Why","type":"Normal",
              "note":"told","regarding":{"kind":"Pod","namespace":"{{{@namespace}}}","name":"p"}}

@@ -14,7 +14,8 @@ public sealed class ResourceIndexTests
     [InlineData(20_001, false)]
     public async Task Every_change_is_applied_and_a_long_backlog_leaves_the_thread_pool(int count, bool isOnPool)
     {
-        var (store, index) = (new StoreState(), new RecordingIndex());
+        var store = new StoreState();
+        var index = new RecordingIndex();
         var pod = """{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a"}}"""u8.ToArray();
         var put = new Operation.Put(ObjectKeys.Of(Pod.Resource, "n", "a"), pod, LeaseId.None);
         index.Advance(store.View);

@@ -16,7 +16,9 @@ public sealed class StoredValueValidatorTests
         byte[] whole = [.. StoredForm.HeadOf("v1", "ConfigMap"), .. "}}"u8];
         values.NoteWritten(key, whole);
 
-        Assert.Null(values.Check(ConfigMap.Resource, new(key, whole[..^1], new(1), new(1), 1, LeaseId.None)));
-        Assert.NotNull(values.Check(ConfigMap.Resource, new(key, whole, new(1), new(2), 2, LeaseId.None)));
+        Assert.Null(values.Check(ConfigMap.Resource,
+            new(key, whole[..^1], new Revision(1), new Revision(1), 1, LeaseId.None)));
+        Assert.NotNull(values.Check(ConfigMap.Resource,
+            new(key, whole, new Revision(1), new Revision(2), 2, LeaseId.None)));
     }
 }

@@ -10,7 +10,8 @@ public sealed class HandshakeQueueTests
     [Fact]
     public async Task The_newest_waiting_connection_goes_first_and_a_closed_one_is_dropped()
     {
-        var (queue, order) = (new HandshakeQueue(1, _time), new List<int>());
+        var queue = new HandshakeQueue(1, _time);
+        var order = new List<int>();
         using var busy = new ManualResetEventSlim();
         var connections = Enumerable.Range(0, 4).Select(_ => new PipeConnection()).ToList();
         foreach (var connection in connections) await connection.SendAsync();
@@ -53,7 +54,8 @@ public sealed class HandshakeQueueTests
     [Fact]
     public async Task Silent_and_stalled_clients_delay_nobody()
     {
-        var (queue, stall) = (new HandshakeQueue(1, _time), new TaskCompletionSource());
+        var queue = new HandshakeQueue(1, _time);
+        var stall = new TaskCompletionSource();
         PipeConnection silent = new(), stalled = new(), healthy = new();
         await Task.WhenAll(stalled.SendAsync(), healthy.SendAsync());
         var waiting = queue.InvokeAsync(silent, _ => throw new InvalidOperationException("nothing was sent"));

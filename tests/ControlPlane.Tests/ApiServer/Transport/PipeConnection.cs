@@ -6,7 +6,8 @@ namespace ControlPlane.Tests.ApiServer.Transport;
 /// <summary>A connection whose input the test writes. The server's reads continue on the test's thread.</summary>
 internal sealed class PipeConnection : DefaultConnectionContext, IDuplexPipe
 {
-    private readonly Pipe _input = new(new(readerScheduler: PipeScheduler.Inline, useSynchronizationContext: false));
+    private readonly Pipe _input = new(new PipeOptions(readerScheduler: PipeScheduler.Inline,
+        useSynchronizationContext: false));
 
     public PipeConnection() => Transport = this;
 

@@ -36,7 +36,8 @@ public sealed class AgentWatchTests : IAsyncLifetime
     {
         ListQuery[] queries = [new(FieldSelector: "spec.nodeName=n1"), new(LabelSelector: "on=n1")];
         await using var feeds = new WatchFeeds(_server.Store, new(NullLogger.Instance));
-        var (start, cursors) = (Revision, OpenAfter(Revision));
+        var start = Revision;
+        var cursors = OpenAfter(Revision);
         for (var round = 0; round < 60; round++)
         {
             // Large pods overflow the inbox.
@@ -130,11 +131,14 @@ public sealed class AgentWatchTests : IAsyncLifetime
         await using var other = await ApiServerHost.StartAsync(ServerFixture.Options(), _server.Store, default);
         await other.Ready;
         HttpResourceClient[] agents = [Connect(_server.Host), Connect(other)];
-        var (query, known, after) = (CompactQuery.Nodes.Query, new Dictionary<string, ResourceObject>(), 0L);
+        var query = CompactQuery.Nodes.Query;
+        var known = new Dictionary<string, ResourceObject>();
+        var after = 0L;
         foreach (var agent in agents) after = (await agent.ListAsync(Node.Resource, query, _timeout.Token)).Revision;
         for (var round = 0; round < 30; round++)
         {
-            var (agent, writing) = (agents[_random.Next(2)], WriteNodesAsync(agents[round % 2], $"end{round}"));
+            var agent = agents[_random.Next(2)];
+            var writing = WriteNodesAsync(agents[round % 2], $"end{round}");
             await foreach (var step in agent.WatchAsync(Node.Resource, query, after, _timeout.Token))
             {
                 if (step.Type == WatchEventType.Deleted) known.Remove(step.Object!.Name);
@@ -158,7 +162,8 @@ public sealed class AgentWatchTests : IAsyncLifetime
     [Fact]
     public async Task A_compact_watch_omits_other_fields_and_their_changes()
     {
-        var (agent, query) = (Connect(_server.Host), CompactQuery.EndpointSlices.Query);
+        var agent = Connect(_server.Host);
+        var query = CompactQuery.EndpointSlices.Query;
         await WriteSliceAsync("a", "east");
         var list = await agent.ListAsync(EndpointSlice.Resource, query, _timeout.Token);
         await WriteSliceAsync("a", "west");
@@ -178,7 +183,9 @@ public sealed class AgentWatchTests : IAsyncLifetime
     public async Task A_resumed_watch_skips_the_history_exactly_if_it_has_missed_nothing()
     {
         await using var feeds = new WatchFeeds(_server.Store, new(NullLogger.Instance));
-        var (index, start, skips) = (new LastChanges(_server.Store, new(NullLogger.Instance)), Revision, 0);
+        var index = new LastChanges(_server.Store, new(NullLogger.Instance));
+        var start = Revision;
+        var skips = 0;
         for (var round = 0; round < 300; round++)
         {
             var (kind, field) =
@@ -220,8 +227,11 @@ public sealed class AgentWatchTests : IAsyncLifetime
     [Fact]
     public async Task An_informer_follows_deltas_without_listing_again_and_a_wrong_base_is_detected()
     {
-        var (agent, query, kind) = (Connect(_server.Host), CompactQuery.EndpointSlices.Query, EndpointSlice.Resource);
-        var (hosts, errors) = (Enumerable.Range(0, 100).ToList(), new List<Exception>());
+        var agent = Connect(_server.Host);
+        var query = CompactQuery.EndpointSlices.Query;
+        var kind = EndpointSlice.Resource;
+        var hosts = Enumerable.Range(0, 100).ToList();
+        var errors = new List<Exception>();
         await WriteSliceAsync();
         await using var group = new InformerGroup(agent, TimeProvider.System)
         {

@@ -105,7 +105,8 @@ public sealed class WatchCursorTests
         var state = new StoreState();
         var store = new LocalStore(state);
         await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
-        var (before, after) = (Sites("Cluster"), Sites("Namespaced"));
+        var before = Sites("Cluster");
+        var after = Sites("Namespaced");
         using var old = feeds.Open(Selection.Parse(before, null, null, null), 0);
         // The feeds see none of these revisions.
         for (var i = 1; i <= 3; i++) await PutAsync(new LocalStore(state), ConfigMap.Resource, $"m{i}");

@@ -103,7 +103,8 @@ public sealed class AdmissionChainTests
     public async Task A_store_cache_is_rebuilt_only_when_its_resources_change()
     {
         await using var api = await TestPipeline.StartAsync();
-        var (start, builds) = (ObjectKeys.Prefix(ConfigMap.Resource, null), 0);
+        var start = ObjectKeys.Prefix(ConfigMap.Resource, null);
+        var builds = 0;
         var cache = new StoreCache<(int Build, long Count)>(api.Pipeline.Context, [ConfigMap.Resource],
             view => (++builds, view.Count(start, ObjectKeys.EndOf(start))));
         Assert.Equal((1, 0), cache.Latest);

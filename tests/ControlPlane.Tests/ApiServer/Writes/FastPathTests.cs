@@ -18,7 +18,8 @@ public sealed class FastPathTests
     [Fact]
     public async Task Random_bindings_and_reports_store_the_same_bytes_with_the_fast_paths_on_and_off()
     {
-        var (open, closed) = (new Gate(blocks: false), new Gate(blocks: true));
+        var open = new Gate(blocks: false);
+        var closed = new Gate(blocks: true);
         await using var fast = await TestPipeline.StartAsync(open);
         await using var general = await TestPipeline.StartAsync(closed);
         for (var seed = 0; seed < 200; seed++)

@@ -55,7 +55,8 @@ public sealed class ServiceTests(ServerFixture server) : IClassFixture<ServerFix
     {
         var path = await PathAsync();
         var made = await CreateAsync(path, "a", "\"type\":\"NodePort\",");
-        var (address, port) = ((string)made["spec"]!["clusterIP"]!, (int)made["spec"]!["ports"]![0]!["nodePort"]!);
+        var address = (string)made["spec"]!["clusterIP"]!;
+        var port = (int)made["spec"]!["ports"]![0]!["nodePort"]!;
         var replaced = await OkAsync("PUT", $"{path}/a", Body("a", "\"type\":\"NodePort\",", ""));
         Assert.Equal(address, (string)replaced["spec"]!["clusterIP"]!);
         Assert.Equal(port, (int)replaced["spec"]!["ports"]![0]!["nodePort"]!);

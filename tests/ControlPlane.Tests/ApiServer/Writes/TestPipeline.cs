@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
@@ -21,7 +22,8 @@ namespace ControlPlane.Tests.ApiServer.Writes;
 internal sealed class TestPipeline(AdmissionPlugin? plugin) : IAsyncDisposable
 {
     public ApiPipeline Pipeline { get; } = new(
-        new LocalStore(), KindTable.Served, new FakeTimeProvider(), new TestApi.SequentialIds(), new(),
+        new LocalStore(), KindTable.Served, new FakeTimeProvider(), new TestApi.SequentialIds(),
+            new NodeLossTimes(),
         NullLogger.Instance, plugin);
 
     public FakeTimeProvider Time => (FakeTimeProvider)Pipeline.Context.Time;

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
@@ -15,11 +16,13 @@ public sealed class EventRecorderTests
     [InlineData("absent")]
     public async Task An_event_in_a_terminating_or_missing_namespace_is_dropped_without_a_log_line(string space)
     {
-        var (api, lines) = (new TestApi(), new List<string>());
+        var api = new TestApi();
+        var lines = new List<string>();
         var metadata = new JsonObject { ["name"] = "leaving" };
         api.Delete(api.Create(Namespace.Resource, new() { ["metadata"] = metadata }).Key);
         var recorder = new EventRecorder(api, TimeProvider.System, new LineLogger(lines.Add));
-        recorder.Record("test", new(new(Pod.Resource, space, "p"), "uid", null, "Normal", "Killing", "Stopping"));
+        recorder.Record("test", new(new ResourceKey(Pod.Resource, space, "p"), "uid", null,
+            "Normal", "Killing", "Stopping"));
         await recorder.WriteBatchAsync(default);
         Assert.Empty(api.All<Event>());
         Assert.Empty(lines);

@@ -208,14 +208,17 @@ public sealed class InformerTests : IAsyncDisposable
     {
         var random = new Random(1);
         var empty = ObjectCache.Empty(ObjectIndex.ControllerOwner);
-        var (cache, pods) = (empty, new Dictionary<(string, string), ResourceObject>());
+        var cache = empty;
+        var pods = new Dictionary<(string, string), ResourceObject>();
         for (var burst = 1; burst <= 300; burst++)
         {
-            var (before, shownBefore) = (cache, Show(cache));
+            var before = cache;
+            var shownBefore = Show(cache);
             var editor = new ObjectCache.Editor(cache);
             for (var step = random.Next(20); step > 0; step--)
             {
-                var (home, name) = ($"ns{random.Next(3)}", $"p{random.Next(3)}");
+                var home = $"ns{random.Next(3)}";
+                var name = $"p{random.Next(3)}";
                 var old = editor.Get(home, name);
                 if (random.Next(2) == 0 && pods.Remove((home, name))) editor.Apply(new(old, null));
                 else editor.Apply(new(old, pods[(home, name)] = Pod(name, burst, home, $"owner{random.Next(3)}")));

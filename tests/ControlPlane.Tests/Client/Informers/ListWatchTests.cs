@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using static ControlPlane.Tests.Client.Informers.ScriptedClient;
 
@@ -8,7 +9,8 @@ namespace ControlPlane.Tests.Client.Informers;
 public sealed class ListWatchTests
 {
     private readonly ScriptedClient _client = new();
-    private readonly ListWatch _stream = new(new(TimeSpan.Zero, TimeSpan.Zero, 0), TimeProvider.System, new(1));
+    private readonly ListWatch _stream = new(new Backoff(TimeSpan.Zero, TimeSpan.Zero, 0),
+        TimeProvider.System, new Random(1));
 
     [Fact]
     public async Task It_resumes_after_transient_errors_relists_after_410_and_fails_on_others()

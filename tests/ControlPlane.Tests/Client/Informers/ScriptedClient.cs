@@ -15,7 +15,7 @@ namespace ControlPlane.Tests.Client.Informers;
 internal sealed class ScriptedClient : IResourceClient
 {
     public static readonly ResourceDescriptor Pods = new(
-        new("", "v1", "Pod"), "pods", "pod", true, ["po"], ["all"], ["get", "list", "watch"], []);
+        new GroupVersionKind("", "v1", "Pod"), "pods", "pod", true, ["po"], ["all"], ["get", "list", "watch"], []);
 
     private readonly Channel<Func<ResourceList>> _lists = Channel.CreateUnbounded<Func<ResourceList>>();
     private readonly Channel<Channel<WatchEvent>> _streams = Channel.CreateUnbounded<Channel<WatchEvent>>();

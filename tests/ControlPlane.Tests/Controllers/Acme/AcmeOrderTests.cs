@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Acme;
+using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 
@@ -26,7 +27,8 @@ public sealed class AcmeOrderTests : IDisposable
 
     public AcmeOrderTests()
     {
-        (_api, _ca) = (new(_time), new(_time));
+        _api = new(_time);
+        _ca = new(_time);
         _api.Create(Namespace.Resource, new() { ["metadata"] = new JsonObject { ["name"] = "kube-system" } });
     }
 
@@ -147,10 +149,12 @@ public sealed class AcmeOrderTests : IDisposable
     public void Nothing_is_ordered_without_a_directory_or_beside_an_old_proxy()
     {
         Add("blue", "a.test");
-        (var report, _proxyReport) = (_proxyReport, null);
+        var report = _proxyReport;
+        _proxyReport = null;
         Assert.Empty(Sweep().Due);
         Assert.Contains("rollout restart", Assert.Single(Events()));
-        (_proxyReport, _settings) = (report, _settings.Clear());
+        _proxyReport = report;
+        _settings = _settings.Clear();
         Assert.Empty(Sweep().Due);
     }
 
@@ -194,7 +198,7 @@ public sealed class AcmeOrderTests : IDisposable
             new Lease { Metadata = proxy with { Annotations = _proxyReport }, Spec = new() { HolderIdentity = "u" } },
             new Pod { Metadata = proxy, Status = new() { Conditions = [new() { Type = "Ready", Status = "True" }] } },
         ];
-        return new(World.Of(all).At(_time.GetUtcNow()), new(), []);
+        return new(World.Of(all).At(_time.GetUtcNow()), new IngressMemory(), []);
     }
 
     /// <returns>The hosts that got a certificate.</returns>
@@ -202,7 +206,9 @@ public sealed class AcmeOrderTests : IDisposable
     {
         using var account = new AcmeAccount(_api);
         var context = new OrderContext(_api, account, new NoDelayTime(_time), _ => _ca, (_, _) => Task.CompletedTask);
-        var (sweep, issued, token) = (Sweep(), new List<string>(), TestContext.Current.CancellationToken);
+        var sweep = Sweep();
+        var issued = new List<string>();
+        var token = TestContext.Current.CancellationToken;
         foreach (var host in sweep.Due)
         {
             var secret = await StateSecret.ReadAsync(_api, host.SecretName, token);

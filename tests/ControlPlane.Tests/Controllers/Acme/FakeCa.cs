@@ -24,7 +24,12 @@ internal sealed class FakeCa(TimeProvider time) : HttpMessageHandler
     {
         var path = request.RequestUri!.AbsolutePath;
         Paths.Add(path);
-        if (path == "/new") (_status, OrderCount) = ("pending", OrderCount + 1);
+        if (path == "/new")
+        {
+            _status = "pending";
+            OrderCount += 1;
+        }
+
         if (path == "/challenge") _status = "ready";
         if (path == "/finalize") Issue(await request.Content!.ReadAsStringAsync(cancellationToken));
         var status = path == "/authorization" && _status != "pending" ? "valid" : _status;
@@ -49,6 +54,7 @@ internal sealed class FakeCa(TimeProvider time) : HttpMessageHandler
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var issued = request.Create(new("CN=ca"), X509SignatureGenerator.CreateForECDsa(key),
             time.GetUtcNow(), time.GetUtcNow().AddDays(90), [1]);
-        (_status, _chain) = ("valid", issued.ExportCertificatePem());
+        _status = "valid";
+        _chain = issued.ExportCertificatePem();
     }
 }

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client.Events;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Runtime;
@@ -88,7 +89,8 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
     {
         var site = Create(Define("Site"), "a");
         var informers = new InformerSet(_api, TimeProvider.System, NullLogger.Instance);
-        var kinds = new CustomKindInformers(new(_api, informers, new(_api, TimeProvider.System, NullLogger.Instance),
+        var kinds = new CustomKindInformers(new(_api, informers,
+            new EventRecorder(_api, TimeProvider.System, NullLogger.Instance),
             TimeProvider.System, NullLogger.Instance));
         var isFound = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         kinds.OnChange(_ => isFound.TrySetResult(kinds.Find(site.Resource.Kind) is not null));

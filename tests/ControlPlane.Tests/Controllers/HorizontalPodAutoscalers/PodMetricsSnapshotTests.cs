@@ -1,4 +1,5 @@
 using System.Text.Json;
+using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.HorizontalPodAutoscalers;
 using ControlPlane.Tests.ApiServer.Writes;
@@ -19,7 +20,8 @@ public sealed class PodMetricsSnapshotTests
         var metrics = PodMetricsSnapshot.From([TestPipeline.Parse(
             "metadata: {name: p}, containers: [{name: app, usage: {cpu: 50m}}, {name: proxy, usage: {cpu: 100m}}]")]);
 
-        var measured = Assert.Single(metrics.Measure([pod], new("cpu", container, new("Utilization", 50)), default));
+        var measured = Assert.Single(metrics.Measure([pod], new("cpu", container,
+            new MetricTarget("Utilization", 50)), default));
         Assert.Equal((usedMilli, requestedMilli), (measured.UsedMilli!.Value, measured.RequestedMilli));
     }
 }

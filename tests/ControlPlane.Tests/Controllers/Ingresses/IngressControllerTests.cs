@@ -108,7 +108,8 @@ public sealed class IngressControllerTests
     [Fact]
     public void An_Ingress_that_names_more_Secrets_at_the_same_size_displaces_no_other()
     {
-        var (old, young) = (IngressOf("red", "old", age: 2, "old.test"), IngressOf("red", "young", age: 1, "y.test"));
+        var old = IngressOf("red", "old", age: 2, "old.test");
+        var young = IngressOf("red", "young", age: 1, "y.test");
         Apply(WithTls(old, _ => "shared"), WithTls(young, number => $"young{number}"));
         Apply(WithTls(old, number => $"old{number}"));
         Assert.Equal((false, true), (HasAddress("red", "old"), HasAddress("red", "young")));
@@ -214,7 +215,8 @@ public sealed class IngressControllerTests
             CreationTimestamp = DateTimeOffset.UnixEpoch.AddDays(10 - age),
         },
         Spec = new("controlplane",
-            Rules: [.. hosts.Select(host => new IngressRule(host, new([new("/", "Prefix", new(new("web")))])))]),
+            Rules: [.. hosts.Select(host => new IngressRule(host,
+                new([new("/", "Prefix", new IngressBackend(new IngressServiceBackend("web")))])))]),
     };
 
     private IngressClaims Claims() => IngressClaims.Of(

@@ -40,7 +40,8 @@ public sealed class JobSizeTests
     {
         var recorder = new EventRecorder(_api, _time, NullLogger.Instance);
         var executor = new PlanExecutor(_api, recorder, "job-controller");
-        for (var (before, round) = (-1, 0); before != _api.All(Pod.Resource).Count && round < 30; round++)
+        var before = -1;
+        for (var round = 0; before != _api.All(Pod.Resource).Count && round < 30; round++)
         {
             before = _api.All(Pod.Resource).Count;
             var plan = new JobReconciler().Reconcile(_api.Find<Job>("ns", "j")!, new ApiWorld(_api, _time.GetUtcNow()));

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Tests.InMemory;
@@ -28,7 +29,9 @@ public sealed class HeartbeatTrackerTests
     public async Task A_sweep_of_suspect_nodes_plans_the_same_as_a_full_sweep()
     {
         var time = new FakeTimeProvider();
-        var (api, options, start) = (new TestApi(time), new NodeOptions(), time.GetUtcNow());
+        var api = new TestApi(time);
+        var options = new NodeOptions();
+        var start = time.GetUtcNow();
         var names = Nodes.Select((_, index) => $"n{index}").ToList();
         foreach (var (name, (spec, conditions)) in names.Zip(Nodes))
         {
@@ -39,7 +42,8 @@ public sealed class HeartbeatTrackerTests
 
         var informers = new InformerSet(api, time, NullLogger.Instance);
         var heartbeats = new HeartbeatTracker(
-            new(api, informers, new(api, time, NullLogger.Instance), time, NullLogger.Instance), options);
+            new(api, informers, new EventRecorder(api, time, NullLogger.Instance), time,
+                NullLogger.Instance), options);
         informers.For(Pod.Resource);
         using var stop = new CancellationTokenSource();
         var running = informers.RunAsync(stop.Token);
@@ -72,7 +76,8 @@ public sealed class HeartbeatTrackerTests
 
         var informers = new InformerSet(api, time, NullLogger.Instance);
         var heartbeats = new HeartbeatTracker(
-            new(api, informers, new(api, time, NullLogger.Instance), time, NullLogger.Instance),
+            new(api, informers, new EventRecorder(api, time, NullLogger.Instance), time,
+                NullLogger.Instance),
             new() { RenewalsPerSecondMax = 0.1, GracePeriod = TimeSpan.FromSeconds(40) });
         informers.For(Pod.Resource);
         using var stop = new CancellationTokenSource();

@@ -41,7 +41,8 @@ internal sealed class StorageCluster : IAsyncDisposable
 
     public ResourceObject Create(string id, string members)
     {
-        var (key, document) = (KeyOf(id), RuntimeNode.Parse($"{{{members}}}"));
+        var key = KeyOf(id);
+        var document = RuntimeNode.Parse($"{{{members}}}");
         (document["metadata"] ??= new JsonObject())["name"] = key.Name;
         if (key.Namespace is not null) document["metadata"]!["namespace"] = key.Namespace;
         return Api.Create(key.Resource, document);

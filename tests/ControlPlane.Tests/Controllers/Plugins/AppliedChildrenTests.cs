@@ -98,7 +98,7 @@ public sealed class AppliedChildrenTests : IAsyncDisposable
     public async Task A_server_without_apply_gets_a_plain_create()
     {
         _rig.Api.Reject = (verb, key) =>
-            verb == "patch" && key == Child ? new(new(415, "UnsupportedMediaType", "no apply")) : null;
+            verb == "patch" && key == Child ? new(new ApiStatus(415, "UnsupportedMediaType", "no apply")) : null;
         _rig.Create("site", """{"image":"a"}""");
         await _rig.StartAsync(new Scripted(Reconcile));
         await UntilImageAsync("a");

@@ -22,7 +22,8 @@ public sealed class PinnedReplicaTests
               selector: {matchLabels: {a: b} }
               template: {metadata: {labels: {a: b} }, spec: {nodeName: '{{node}}', containers: [{name: c, image: i}]} }
             """)).As<ReplicaSet>();
-        var (objects, seconds) = (new List<IResource> { set }, new List<int>());
+        var objects = new List<IResource> { set };
+        var seconds = new List<int>();
         for (var second = 0; second < 9; second++)
         {
             var now = set.Metadata.CreationTimestamp.AddSeconds(second);

@@ -111,7 +111,8 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         await ScheduleProbeAsync("first");
         var paths = generator.Paths().Where(includes ?? (_ => true)).ToArray();
         random.Shuffle(paths);
-        var (tried, accepted) = (0, 0);
+        var tried = 0;
+        var accepted = 0;
         var example = await BaseAsync(resource, generator);
         foreach (var path in paths.Take(fieldsMax))
         {

@@ -99,7 +99,8 @@ internal sealed partial class VariantGenerator(SchemaNode root, Random random)
     private (JsonObject Parent, SchemaField Field)? Locate(JsonObject document, string path)
     {
         (JsonObject, SchemaField)? found = null;
-        var (parent, schema) = (document, root);
+        var parent = document;
+        var schema = root;
         foreach (Match step in Step().Matches(path))
         {
             if (!schema.Fields.TryGetValue(step.Groups[1].Value, out var field)) break;
@@ -108,7 +109,8 @@ internal sealed partial class VariantGenerator(SchemaNode root, Random random)
                 ? items.ElementAtOrDefault(index) as JsonObject
                 : FirstObject(parent[field.Name], field.Node);
             if (next is null) break;
-            (parent, schema) = (next, ItemOf(field.Node));
+            parent = next;
+            schema = ItemOf(field.Node);
         }
 
         return found;

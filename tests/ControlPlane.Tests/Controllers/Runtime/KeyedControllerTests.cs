@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -31,8 +32,9 @@ public sealed class KeyedControllerTests
     {
         var api = new TestApi(TimeProvider.System);
         var controller = new FailingController(
-            new(api, new(api, TimeProvider.System, NullLogger.Instance),
-                new(api, TimeProvider.System, NullLogger.Instance), TimeProvider.System, NullLogger.Instance),
+            new(api, new InformerSet(api, TimeProvider.System, NullLogger.Instance),
+                new EventRecorder(api, TimeProvider.System, NullLogger.Instance),
+                    TimeProvider.System, NullLogger.Instance),
             failures: 0, hasCallback: false);
         for (var key = 0; key < 100; key++) controller.Wake($"{key}");
         using var stop = new CancellationTokenSource();

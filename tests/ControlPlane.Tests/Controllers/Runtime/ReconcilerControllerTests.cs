@@ -16,7 +16,8 @@ public sealed class ReconcilerControllerTests
     public async Task A_reconciler_that_sees_a_new_version_of_an_object_also_sees_the_children_from_before_it()
     {
         using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        var (api, observations) = (new TestApi(), Channel.CreateUnbounded<Observation>());
+        var api = new TestApi();
+        var observations = Channel.CreateUnbounded<Observation>();
         var job = api.Create(Job.Resource, Given.Parse("{'metadata':{'name':'j'},'spec':{" + Template + "}}"));
         var runtime = new ControllerManager(
             api, context => [new ReconcilerController<Job, Watcher>(context, new(observations.Writer), workers: 1)]);

@@ -103,7 +103,8 @@ public sealed class WarmStandbyTests : IAsyncDisposable
     {
         const int Count = 200;
         for (var number = 0; number < Count; number++) _api.Create(ConfigMap.Resource, Map($"old-{number}"));
-        var (order, done) = (new ConcurrentQueue<string>(), new TaskCompletionSource());
+        var order = new ConcurrentQueue<string>();
+        var done = new TaskCompletionSource();
         var reconciler = new Observer(name =>
         {
             order.Enqueue(name);

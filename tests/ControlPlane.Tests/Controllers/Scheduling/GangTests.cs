@@ -202,7 +202,9 @@ public sealed class GangTests
         for (var seed = 0; seed < 200; seed++)
         {
             new Random(seed).Shuffle(items);
-            var (state, shim, running) = (new ClusterState(), new GangReservation(_time), new List<ScheduledPod>());
+            var state = new ClusterState();
+            var shim = new GangReservation(_time);
+            var running = new List<ScheduledPod>();
             foreach (var item in items.Prepend(Given.Namespace("ns")))
             {
                 state.Apply(Given.Added(item));

@@ -20,7 +20,7 @@ namespace ControlPlane.Tests.Controllers.Scheduling;
 
 public sealed partial class SchedulingLoopTests : IAsyncDisposable
 {
-    private readonly FakeTimeProvider _time = new(new(2026, 1, 1, 0, 1, 0, TimeSpan.Zero));
+    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 1, 1, 0, 1, 0, TimeSpan.Zero));
     private readonly CancellationTokenSource _stop = new();
     private readonly TestApi _api;
     private Task _running = Task.CompletedTask;

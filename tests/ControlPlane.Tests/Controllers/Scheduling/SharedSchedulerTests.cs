@@ -118,7 +118,8 @@ public sealed class SharedSchedulerTests
         Add(Given.Namespace("gold", "gold"));
         Add(Given.Namespace("high", "high"));
         Add(Given.Pod("guaranteed", Given.Requesting("2"), @namespace: "gold"));
-        var (random, teams) = (new Random(1), new[] { "ns", "high", "gold" });
+        var random = new Random(1);
+        var teams = new[] { "ns", "high", "gold" };
         for (var round = 0; round < 200; round++)
         {
             var pods = Enumerable.Range(0, 4 + random.Next(12)).Select(number => Add(Given.Pod($"p{number}",
@@ -126,7 +127,8 @@ public sealed class SharedSchedulerTests
                     : Given.Requesting($"{random.Next(1, 9)}Gi").Replace("cpu", "memory"),
                 @namespace: teams[random.Next(number < 4 ? 2 : 3)]))).ToList();
             _state.Refresh();
-            var (shares, gold) = (new QueueShares(_state), _state.Waiting.Single(pod => pod.Pod.Name == "guaranteed"));
+            var shares = new QueueShares(_state);
+            var gold = _state.Waiting.Single(pod => pod.Pod.Name == "guaranteed");
             Assert.True(shares.Of(gold.Queue)!.PreemptorOf(gold.Class, 0).IsCovered);
             Assert.InRange(_state.PodsOn("n").Count(pod => shares.Of(pod.Queue)!.IsBorrowing(pod)), 2, 4);
             foreach (var pod in pods) _state.Apply(Given.Deleted(pod));

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Rounds;
 
@@ -19,7 +20,8 @@ public sealed class VolumeConstraintsTests
 
     public VolumeConstraintsTests()
     {
-        _state = new(new((resource, _, name) => _objects.GetValueOrDefault((resource.Plural, name))));
+        _state = new(new VolumeConstraints((resource, _, name) =>
+            _objects.GetValueOrDefault((resource.Plural, name))));
         _state.Apply(Given.Added(Given.Namespace("ns")));
         foreach (var name in (string[])["a", "b", "c"]) _state.Apply(Given.Added(Given.Node(name)));
         Put(StorageClass.Resource, "local", "{'provisioner':'controlplane.dev/local'}");

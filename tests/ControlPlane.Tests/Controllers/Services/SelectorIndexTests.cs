@@ -18,7 +18,8 @@ public sealed class SelectorIndexTests
 
         static int ReadsAmong(int count)
         {
-            var (world, pod) = (new CountingWorld(), (ResourceObject?)null);
+            var world = new CountingWorld();
+            ResourceObject? pod = null;
             for (var i = 0; i < count; i++)
             {
                 string[] labels = ["component=web", $"instance=i{i}", "tier=front"];
@@ -37,7 +38,9 @@ public sealed class SelectorIndexTests
     [Fact]
     public void The_indexes_agree_with_a_scan_while_labels_selectors_and_addresses_change()
     {
-        var (random, world, matches) = (new Random(1), new CountingWorld(), 0);
+        var random = new Random(1);
+        var world = new CountingWorld();
+        var matches = 0;
         for (var step = 0; step < 1000; step++)
         {
             var team = $"t{random.Next(2)}";

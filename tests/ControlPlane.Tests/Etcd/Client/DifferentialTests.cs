@@ -51,7 +51,8 @@ public sealed class DifferentialTests
 
         async Task CompareAsync(Revision revision, int step)
         {
-            var (ours, copy) = (model.View, store.Latest);
+            var ours = model.View;
+            var copy = store.Latest;
             Same(
                 ResultFormatter.Of(ours.Range(default, null)), ResultFormatter.Of(copy.Range(default, null)),
                 $"the state after step {step}");

@@ -27,7 +27,11 @@ internal sealed class FakeEtcd : IAsyncDisposable
     private readonly WebApplication _app;
     private readonly ServerState _state;
 
-    private FakeEtcd(WebApplication app, ServerState state) => (_app, _state) = (app, state);
+    private FakeEtcd(WebApplication app, ServerState state)
+    {
+        _app = app;
+        _state = state;
+    }
 
     public Uri Url => new(_app.Urls.First());
 

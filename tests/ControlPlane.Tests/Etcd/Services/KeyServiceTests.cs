@@ -90,11 +90,13 @@ public sealed class KeyServiceTests : IAsyncLifetime
         }
 
         var request = From("a");
-        (request.MinModRevision, request.MaxModRevision) = (3, 4);
+        request.MinModRevision = 3;
+        request.MaxModRevision = 4;
         Assert.Equal("a=4 c=3", Line((await _endpoint.Keys.RangeAsync(request)).Kvs));
 
         request = From("a");
-        (request.MaxCreateRevision, request.Limit) = (2, 1);
+        request.MaxCreateRevision = 2;
+        request.Limit = 1;
         var response = await _endpoint.Keys.RangeAsync(request);
         Assert.Equal(("a=4", true, 3), (Line(response.Kvs), response.More, response.Count));
     }

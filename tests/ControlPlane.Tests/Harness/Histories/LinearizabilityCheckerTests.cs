@@ -70,7 +70,8 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void The_checker_agrees_with_trying_every_order()
     {
-        var (accepted, rejected) = (0, 0);
+        var accepted = 0;
+        var rejected = 0;
         for (var seed = 0; seed < 3000; seed++)
         {
             var random = new Random(seed);

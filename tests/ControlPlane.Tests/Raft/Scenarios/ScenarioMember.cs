@@ -27,7 +27,8 @@ internal sealed class ScenarioMember
 
     public ScenarioMember(ScenarioCluster cluster, RaftOptions options, Configuration initial)
     {
-        (_cluster, _options) = (cluster, options);
+        _cluster = cluster;
+        _options = options;
         _snapshot = _logBase = new SnapshotMetadata(LogIndex.Zero, Term.Zero, initial);
         Node = Start();
     }

@@ -126,7 +126,8 @@ internal sealed class CoreGroup
         /// <summary>Proposes commands in one iteration, and asserts that all are committed.</summary>
         public void Commit(IEnumerable<Command> commands)
         {
-            var (handedIn, committed) = (0, 0);
+            var handedIn = 0;
+            var committed = 0;
             foreach (var command in commands)
             {
                 handedIn++;

@@ -19,7 +19,8 @@ public sealed class FencingTests
     [Fact]
     public void Only_the_leader_of_the_term_commits_even_if_it_leads_again()
     {
-        var (first, term) = (_group.Leader, _group.Leader.Core.Node.Term);
+        var first = _group.Leader;
+        var term = _group.Leader.Core.Node.Term;
         Assert.IsType<ProposalOutcome.Committed>(Propose(first, term)());
         Assert.IsType<ProposalOutcome.Fenced>(Propose(Follower, term)());
         foreach (var next in (CoreGroup.Member[])[Follower, first])

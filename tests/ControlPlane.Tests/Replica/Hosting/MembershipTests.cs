@@ -82,7 +82,8 @@ public sealed class MembershipTests
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
-        var (asked, target) = ((leader + 1) % 3, (leader + 2) % 3);
+        var asked = (leader + 1) % 3;
+        var target = (leader + 2) % 3;
         await group.UntilAsync(
             "the followers to be heard", () => group.Member(target, leader).UnreachableSince is null);
         Assert.Equal($"s{target}", (await group.MoveLeaderAsync(asked, target)).Member.Name);
@@ -99,7 +100,8 @@ public sealed class MembershipTests
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
-        var (dead, alive) = ((leader + 1) % 3, (leader + 2) % 3);
+        var dead = (leader + 1) % 3;
+        var alive = (leader + 2) % 3;
         await group.UntilAsync(
             "all to have written down their disks", () => group[leader].Members.All(member => member.HasStarted));
         await group.StopAsync(dead);

@@ -12,7 +12,9 @@ public sealed class OffHeapTests
     [Fact]
     public async Task Archived_secrets_survive_a_key_rotation_and_a_restart()
     {
-        var (keys, first, second) = (new StoreEncryption(), EncryptionKey.Generate(), EncryptionKey.Generate());
+        var keys = new StoreEncryption();
+        var first = EncryptionKey.Generate();
+        var second = EncryptionKey.Generate();
         keys.Replace([first], first.Id);
         await using var group = await HostGroup.StartAsync(1, options => options with { Encryption = keys });
         await group.UntilAsync("encryption", () => group[0].EncryptedWith == first.Id);

@@ -27,9 +27,11 @@ public sealed class PeerTlsTests
         using var stranger = Authority();
         PeerTls[] proofs =
         [
-            new(new(Issue(authority, ServerAuthentication, ClientAuthentication)), new(authority)),
-            new(new(Issue(stranger, ServerAuthentication, ClientAuthentication)), new(authority)),
-            new(new(Issue(authority, ClientAuthentication)), new(authority)),
+            new(new RenewableCertificate(Issue(authority, ServerAuthentication, ClientAuthentication)),
+                new CertificateTrust(authority)),
+            new(new RenewableCertificate(Issue(stranger, ServerAuthentication, ClientAuthentication)),
+                new CertificateTrust(authority)),
+            new(new RenewableCertificate(Issue(authority, ClientAuthentication)), new CertificateTrust(authority)),
         ];
         await using var group = await HostGroup.StartAsync(3, options => options with
         {

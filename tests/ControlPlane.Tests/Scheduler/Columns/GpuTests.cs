@@ -12,7 +12,11 @@ public sealed class GpuTests
     private readonly int _gpu;
     private readonly int _pods;
 
-    public GpuTests() => (_gpu, _pods) = (_table.ResourceId(NodeTable.GpuName), _table.ResourceId("pods"));
+    public GpuTests()
+    {
+        _gpu = _table.ResourceId(NodeTable.GpuName);
+        _pods = _table.ResourceId("pods");
+    }
 
     [Fact]
     public void A_fraction_uses_one_gpu_and_goes_to_the_fullest_that_fits()

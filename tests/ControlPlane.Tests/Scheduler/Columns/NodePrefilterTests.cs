@@ -15,7 +15,8 @@ public sealed class NodePrefilterTests
     [InlineData(true, false)]
     public void A_prefiltered_scan_finds_the_best_of_all_rows(bool isLearnt, bool isSpreading)
     {
-        var (random, table) = (new Random(1), new NodeTable());
+        var random = new Random(1);
+        var table = new NodeTable();
         var packing = new NodePacking(table);
         var running = new List<(PodClass Class, int Row)>();
         for (var node = 0; node < 150; node++) SetNode(node, 1 + (node / 40));
@@ -37,11 +38,16 @@ public sealed class NodePrefilterTests
             var eligible = pod.EligibleRows(table).ToArray();
             for (var count = 0; count < 40; count++) RowBits.Set(eligible, random.Next(table.RowCount), false);
             var scan = ScanOf(table, pod, packing.CpuOnly.IsReady ? packing.CpuOnly : null);
-            var (best, bestScore) = (BestFit.None, long.MaxValue);
+            var best = BestFit.None;
+            var bestScore = long.MaxValue;
             for (var row = 0; row < table.RowCount; row++)
             {
                 var score = RowBits.Has(eligible, row) ? scan.ScoreOf(row) : long.MaxValue;
-                if (score < bestScore) (best, bestScore) = (row, score);
+                if (score < bestScore)
+                {
+                    best = row;
+                    bestScore = score;
+                }
             }
 
             Assert.Equal(best, scan.ChooseOfAll(table, eligible));

@@ -15,7 +15,8 @@ public sealed class CpuPackingTests
     public void A_pod_goes_where_the_typical_mix_can_use_the_leftover()
     {
         var (table, packing) = Cluster([8, 8]);
-        var (three, four) = (Class(3), Class(4));
+        var three = Class(3);
+        var four = Class(4);
         four.Assign(table, 0);
         Class(2).Assign(table, 1);
         Assert.Equal(0, Place(table, packing, three));
@@ -29,7 +30,8 @@ public sealed class CpuPackingTests
     public void The_last_nodes_that_fit_large_pods_are_used_last()
     {
         var (table, packing) = Cluster([8, 16]);
-        var (small, large) = (Class(2), Class(8));
+        var small = Class(2);
+        var large = Class(8);
         for (var pod = 0; pod < 60; pod++) (pod % 6 == 0 ? large : small).RecordArrival(table, packing);
         small.Assign(table, 1);
         // The first node is fuller, but would no longer fit a large pod after a small one. The other still does after
@@ -79,7 +81,8 @@ public sealed class CpuPackingTests
             columns.Select(column => column.Coarse).ToArray(),
             columns.Zip(request, (column, amount) => column.CoarseOf(amount)).ToArray(), isExact: false);
         var state = packing.StateFor(wanted.Shape);
-        var (best, bestScore) = (BestFit.None, long.MaxValue);
+        var best = BestFit.None;
+        var bestScore = long.MaxValue;
         var one = new byte[BestFit.Padded(table.RowCount) / 8];
         for (var row = 0; row < table.RowCount; row++)
         {
@@ -88,7 +91,11 @@ public sealed class CpuPackingTests
             RowBits.Set(one, row, true);
             packing.Choose(wanted.Shape, state, demand, one, row / BestFit.RowBlock * BestFit.RowBlock, row + 1,
                 out var score);
-            if (score < bestScore) (best, bestScore) = (row, score);
+            if (score < bestScore)
+            {
+                best = row;
+                bestScore = score;
+            }
         }
 
         return best;

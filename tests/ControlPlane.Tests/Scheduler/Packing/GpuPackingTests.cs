@@ -81,7 +81,9 @@ public sealed class GpuPackingTests
             foreach (var wanted in shapes) wanted.RecordArrival(table, packing);
             List<PodShape> usual = [.. shapes.Select(wanted => wanted.Shape)];
             int[] idle = [.. Enumerable.Range(0, random.Next(0, 9)).Select(_ => random.Next(3) * 500)];
-            var (cpuMilli, memoryMib, model) = (random.Next(9000), random.Next(9000), 1U << random.Next(2));
+            var cpuMilli = random.Next(9000);
+            var memoryMib = random.Next(9000);
+            var model = 1U << random.Next(2);
             var expected = 0.0;
             var covered = (int)Math.Ceiling(0.95 * usual.Count);
             foreach (var shape in usual.Take(covered))

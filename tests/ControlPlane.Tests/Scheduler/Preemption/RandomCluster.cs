@@ -179,7 +179,8 @@ internal sealed class RandomCluster
 
     private void Start(ModelPod pod, int row)
     {
-        (pod.Row, pod.Start) = (row, ++_clock);
+        pod.Row = row;
+        pod.Start = ++_clock;
         pod.Class.Assign(_table, row);
         _tree.Allocate(pod.Queue, pod.Class.Requests);
     }

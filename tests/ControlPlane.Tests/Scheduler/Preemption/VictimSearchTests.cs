@@ -76,7 +76,8 @@ public sealed class VictimSearchTests
     private static void RunToConvergence(int firstSeed, int countMax, TimeSpan timeout)
     {
         var clock = Stopwatch.StartNew();
-        var (count, displacedCount) = (0, 0);
+        var count = 0;
+        var displacedCount = 0;
         for (; count < countMax && clock.Elapsed < timeout; count++)
         {
             var seed = firstSeed + count;

@@ -19,7 +19,8 @@ public sealed class RoundTests
         for (var seed = 0; seed < 60; seed++)
         {
             var random = new Random(seed);
-            var (fast, slow) = (Table(random, 40), Table(new Random(seed), 40));
+            var fast = Table(random, 40);
+            var slow = Table(new Random(seed), 40);
             var classes = Enumerable.Range(0, 6).Select(
                 _ => Class(random.Next(0, 5) * 100, random.Next(0, 3), random.Next(5) == 0)).ToArray();
             var pods = Enumerable.Range(0, 300).Select(_ => classes[random.Next(classes.Length)]).ToArray();
