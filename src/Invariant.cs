@@ -3,8 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace ControlPlane;
 
-/// <summary>Checked truths, on in Release: the process stops rather than go on wrong. Compiled into each project, so
-/// that the pure ones need no common reference.</summary>
+/// <summary>
+/// Assertions that are also active in Release. Compiled into Api and into each project that does not reference Api, so
+/// that the pure projects need no common reference.
+/// </summary>
 internal static class Invariant
 {
     /// <exception cref="InvariantViolationException">The condition is false.</exception>
