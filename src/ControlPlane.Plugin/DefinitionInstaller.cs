@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Runtime;
+using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;

@@ -5,6 +5,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
 

@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
 
