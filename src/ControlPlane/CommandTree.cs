@@ -17,7 +17,7 @@ using ControlPlane.Deploy;
 using ControlPlane.Doctor;
 using ControlPlane.Platform;
 using ControlPlane.Plugins;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using ControlPlane.TraceReplay;
 
 namespace ControlPlane;

@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using Org.BouncyCastle.Math.EC.Rfc7748;
 
 namespace ControlPlane.Server.Backups;

@@ -7,7 +7,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Replica;
-using ControlPlane.Server.Applying;
+using ControlPlane.Tooling.Applying;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Backups;

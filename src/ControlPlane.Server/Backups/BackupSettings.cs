@@ -1,5 +1,5 @@
 using ControlPlane.Api.Schedules;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Backups;
 

@@ -1,7 +1,7 @@
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Etcd.Client;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -5,8 +5,8 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Oidc;
 using ControlPlane.Replica;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Configuration;
 

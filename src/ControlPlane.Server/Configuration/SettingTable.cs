@@ -1,6 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Configuration;
 

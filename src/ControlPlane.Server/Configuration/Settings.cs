@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -9,8 +9,8 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Dashboard.Cluster;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Hosting;
 

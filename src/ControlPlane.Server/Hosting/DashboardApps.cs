@@ -7,8 +7,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Images;
 using ControlPlane.Client.Http;
 using ControlPlane.Dashboard.Cluster;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Hosting;
 

@@ -7,8 +7,8 @@ using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 using Microsoft.AspNetCore.Builder;
 
 namespace ControlPlane.Server.Hosting;

@@ -6,8 +6,8 @@ using ControlPlane.Etcd.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;

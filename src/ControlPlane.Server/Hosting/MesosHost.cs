@@ -3,8 +3,8 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Mesos.Http;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 using Microsoft.AspNetCore.Builder;
 
 namespace ControlPlane.Server.Hosting;

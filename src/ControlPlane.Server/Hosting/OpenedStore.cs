@@ -6,8 +6,8 @@ using ControlPlane.Etcd.Client;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;

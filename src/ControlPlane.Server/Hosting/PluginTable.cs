@@ -3,7 +3,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Hosting;
 

@@ -17,9 +17,9 @@ using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 using ControlPlane.Server.Volumes;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;

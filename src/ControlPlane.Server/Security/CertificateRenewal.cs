@@ -1,5 +1,5 @@
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Security;

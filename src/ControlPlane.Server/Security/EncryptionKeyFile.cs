@@ -1,5 +1,5 @@
 using ControlPlane.Replica;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Security;
 

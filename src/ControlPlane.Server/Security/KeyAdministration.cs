@@ -6,7 +6,7 @@ using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using static ControlPlane.ApiServer.Administration.AdministrationBodies;
 
 namespace ControlPlane.Server.Security;

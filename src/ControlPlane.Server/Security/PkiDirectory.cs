@@ -5,7 +5,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 

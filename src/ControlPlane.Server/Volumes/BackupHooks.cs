@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Informers;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

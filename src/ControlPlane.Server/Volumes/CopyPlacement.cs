@@ -8,7 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

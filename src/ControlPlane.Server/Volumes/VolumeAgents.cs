@@ -8,7 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

@@ -12,7 +12,7 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

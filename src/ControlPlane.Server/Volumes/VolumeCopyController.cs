@@ -8,7 +8,7 @@ using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Controllers.PersistentVolumes;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 

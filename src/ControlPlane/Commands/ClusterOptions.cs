@@ -4,7 +4,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 

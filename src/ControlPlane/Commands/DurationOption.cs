@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 

@@ -1,6 +1,6 @@
 using System.CommandLine.Parsing;
 using ControlPlane.Cli;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 

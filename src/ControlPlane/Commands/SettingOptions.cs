@@ -3,7 +3,7 @@ using System.CommandLine.Parsing;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 

@@ -5,8 +5,8 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Images.Publishing;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

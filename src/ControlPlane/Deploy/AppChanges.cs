@@ -11,8 +11,8 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

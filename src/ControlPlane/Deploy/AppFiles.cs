@@ -1,4 +1,4 @@
-using ControlPlane.Server.Apps;
+using ControlPlane.Tooling.Apps;
 
 namespace ControlPlane.Deploy;
 

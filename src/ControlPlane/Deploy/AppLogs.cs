@@ -3,7 +3,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
-using ControlPlane.Server.Apps;
+using ControlPlane.Tooling.Apps;
 
 namespace ControlPlane.Deploy;
 

@@ -5,8 +5,8 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -6,8 +6,8 @@ using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

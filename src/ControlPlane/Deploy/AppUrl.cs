@@ -11,9 +11,9 @@ using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands;
 using ControlPlane.Platform;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
-using static ControlPlane.Server.Apps.AppAddress;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
+using static ControlPlane.Tooling.Apps.AppAddress;
 
 namespace ControlPlane.Deploy;
 

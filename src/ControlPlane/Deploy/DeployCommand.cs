@@ -14,8 +14,8 @@ using ControlPlane.Commands;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

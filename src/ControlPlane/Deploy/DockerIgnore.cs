@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Images;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -4,7 +4,7 @@ using ControlPlane.Agent;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Images;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

@@ -8,7 +8,7 @@ using ControlPlane.Commands;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

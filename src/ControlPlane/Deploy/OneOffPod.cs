@@ -6,8 +6,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Platform;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 

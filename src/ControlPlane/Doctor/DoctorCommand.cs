@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Doctor;
 

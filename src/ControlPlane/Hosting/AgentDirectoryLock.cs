@@ -1,4 +1,4 @@
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Hosting;
 

@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Hosting;
 

@@ -10,8 +10,8 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;

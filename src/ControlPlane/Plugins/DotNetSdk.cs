@@ -1,6 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

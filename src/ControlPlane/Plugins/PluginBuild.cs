@@ -4,7 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Platform;
 using ControlPlane.Plugin;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

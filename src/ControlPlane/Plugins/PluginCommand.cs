@@ -5,9 +5,9 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Applying;
 using ControlPlane.Server.Hosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

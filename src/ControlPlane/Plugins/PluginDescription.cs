@@ -2,7 +2,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

@@ -4,7 +4,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

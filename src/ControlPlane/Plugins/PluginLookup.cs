@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

@@ -6,7 +6,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Commands;
 using ControlPlane.PluginHosting;
-using ControlPlane.Server.Applying;
+using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Plugins;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

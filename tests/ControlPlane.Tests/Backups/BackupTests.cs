@@ -4,9 +4,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Messages;
 using ControlPlane.Tests.Agent.Images;
 using ControlPlane.Tests.ApiServer;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 

@@ -12,9 +12,9 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Volumes;
 using ControlPlane.Tests.InMemory;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Backups;

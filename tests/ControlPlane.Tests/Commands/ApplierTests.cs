@@ -5,8 +5,8 @@ using ControlPlane.Api.FieldManagement;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Applying;
 using ControlPlane.Tests.Client.Http;
+using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Tests.Commands;
 

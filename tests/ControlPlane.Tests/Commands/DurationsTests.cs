@@ -1,6 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Commands;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Commands;
 

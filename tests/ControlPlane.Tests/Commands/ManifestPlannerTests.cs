@@ -5,8 +5,8 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Applying;
 using ControlPlane.Tests.InMemory;
+using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Tests.Commands;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Commands;
 

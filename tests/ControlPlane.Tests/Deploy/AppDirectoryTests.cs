@@ -6,8 +6,8 @@ using ControlPlane.Deploy;
 using ControlPlane.Harness;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Deploy;
 

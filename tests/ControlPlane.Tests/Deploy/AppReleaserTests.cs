@@ -10,10 +10,10 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Controllers.Ingresses;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
 using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Deploy;
 

@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Deploy;
-using ControlPlane.Server.Apps;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Apps;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Deploy;
 

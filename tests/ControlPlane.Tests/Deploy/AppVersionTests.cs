@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Controllers.Acme;
 using ControlPlane.Harness;
-using ControlPlane.Server.Apps;
+using ControlPlane.Tooling.Apps;
 
 namespace ControlPlane.Tests.Deploy;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Hosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Hosting;
 

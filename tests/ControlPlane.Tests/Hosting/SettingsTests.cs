@@ -6,7 +6,7 @@ using ControlPlane.Commands.Daemons;
 using ControlPlane.Hosting;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Hosting;
 

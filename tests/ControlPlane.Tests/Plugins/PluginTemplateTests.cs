@@ -1,7 +1,7 @@
 using ControlPlane.Api.Resources;
 using ControlPlane.Harness;
 using ControlPlane.Plugins;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Plugins;
 

@@ -4,9 +4,9 @@ using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Replica.Hosting;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Security;

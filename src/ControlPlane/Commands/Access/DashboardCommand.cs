@@ -3,7 +3,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 

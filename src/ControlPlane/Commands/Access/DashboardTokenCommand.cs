@@ -1,6 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 

@@ -6,8 +6,8 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 

@@ -4,7 +4,7 @@ using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 

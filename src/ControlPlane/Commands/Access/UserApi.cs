@@ -4,7 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Http;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 

@@ -3,7 +3,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 

@@ -4,8 +4,8 @@ using ControlPlane.ApiServer.Images;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 

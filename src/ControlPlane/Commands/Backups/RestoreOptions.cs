@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 

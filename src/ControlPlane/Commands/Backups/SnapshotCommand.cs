@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Cli;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 

@@ -2,7 +2,7 @@ using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 

@@ -11,7 +11,7 @@ using ControlPlane.Hosting;
 using ControlPlane.Images.Registries;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Commands.Daemons;

@@ -10,11 +10,11 @@ using ControlPlane.Client.Logging;
 using ControlPlane.Commands.Follow;
 using ControlPlane.Commands.Objects;
 using ControlPlane.Hosting;
-using ControlPlane.Server.Applying;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Commands.Daemons;

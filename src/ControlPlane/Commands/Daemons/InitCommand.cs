@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Daemons;
 

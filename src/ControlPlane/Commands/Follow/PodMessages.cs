@@ -1,7 +1,7 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
 using ControlPlane.Cli;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Follow;
 

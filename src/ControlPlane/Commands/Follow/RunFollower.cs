@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Follow;
 

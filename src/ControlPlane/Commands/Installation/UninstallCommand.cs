@@ -3,7 +3,7 @@ using System.Diagnostics;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
 using ControlPlane.Hosting;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Installation;
 

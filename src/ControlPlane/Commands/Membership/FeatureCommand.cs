@@ -6,7 +6,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Patches;
 using ControlPlane.Cli;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Membership;
 

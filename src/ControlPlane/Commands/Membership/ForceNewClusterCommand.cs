@@ -2,8 +2,8 @@ using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Security;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Membership;
 

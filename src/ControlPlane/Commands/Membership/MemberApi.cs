@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Membership;
 

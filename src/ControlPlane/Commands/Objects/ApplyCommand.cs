@@ -2,8 +2,8 @@ using System.CommandLine;
 using ControlPlane.Api.Errors;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Follow;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

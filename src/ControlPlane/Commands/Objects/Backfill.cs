@@ -9,7 +9,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Follow;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

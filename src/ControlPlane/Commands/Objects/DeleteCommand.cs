@@ -4,8 +4,8 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 using ControlPlane.Cli;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -9,8 +9,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

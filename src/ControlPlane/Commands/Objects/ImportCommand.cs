@@ -2,7 +2,7 @@ using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Importing;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -10,8 +10,8 @@ using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands.Follow;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

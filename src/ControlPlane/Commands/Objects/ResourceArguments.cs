@@ -1,5 +1,5 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -5,9 +5,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
 using ControlPlane.Server.Volumes;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

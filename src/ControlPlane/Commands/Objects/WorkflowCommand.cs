@@ -7,8 +7,8 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Follow;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -4,7 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Scheduling;
 

@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Scheduling;
 

@@ -7,7 +7,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Sizing;
 using ControlPlane.Commands.Objects;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Scheduling;
 

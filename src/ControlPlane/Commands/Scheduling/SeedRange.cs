@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Scheduling;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Cli;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Commands.Scheduling;

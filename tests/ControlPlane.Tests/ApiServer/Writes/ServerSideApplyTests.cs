@@ -11,9 +11,9 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Commands;
-using ControlPlane.Server.Applying;
 using ControlPlane.Tests.ApiServer.Authorization;
 using ControlPlane.Tests.InMemory;
+using ControlPlane.Tooling.Applying;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Writes;

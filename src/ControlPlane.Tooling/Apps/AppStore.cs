@@ -8,10 +8,10 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Platform;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Reads and writes the objects of one app, with the caller's permissions.</summary>
 internal sealed record AppStore(IResourceClient Client, string Namespace, string Name)

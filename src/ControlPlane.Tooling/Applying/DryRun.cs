@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Clients;
 
-namespace ControlPlane.Server.Applying;
+namespace ControlPlane.Tooling.Applying;
 
 /// <summary>Applies manifests without persisting them, such that later ones see the earlier ones.</summary>
 /// <remarks>

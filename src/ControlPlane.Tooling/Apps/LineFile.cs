@@ -1,7 +1,7 @@
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Reads a line-based file, such as a Procfile, in any Unicode encoding and with any line endings.</summary>
 internal static class LineFile

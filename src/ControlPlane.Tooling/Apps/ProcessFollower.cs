@@ -10,9 +10,9 @@ using ControlPlane.Api.Views;
 using ControlPlane.Client.Http;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Waits for the release Job or the rollout of one of an app's processes, and explains a failure.</summary>
 internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, ReleaseLock held)

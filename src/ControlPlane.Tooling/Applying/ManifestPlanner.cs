@@ -9,9 +9,9 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Applying;
+namespace ControlPlane.Tooling.Applying;
 
 /// <summary>Predicts where the pods of manifests would run, for <c>controlplane plan</c> and the dashboard.</summary>
 internal static class ManifestPlanner

@@ -1,8 +1,8 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Reads Heroku's Procfile format: one <c>NAME: COMMAND</c> per line.</summary>
 internal static partial class Procfile

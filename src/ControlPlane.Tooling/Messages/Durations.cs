@@ -2,7 +2,7 @@ using System.Globalization;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 
-namespace ControlPlane.Server.Messages;
+namespace ControlPlane.Tooling.Messages;
 
 /// <summary>Formats and parses durations for the command line.</summary>
 internal static class Durations

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Documents;
 
-namespace ControlPlane.Server.Messages;
+namespace ControlPlane.Tooling.Messages;
 
 internal static class Hints
 {

@@ -10,10 +10,10 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
-using ControlPlane.Server.Applying;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Applying;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Replaces an app's running version with a new one, under the app's lock.</summary>
 /// <param name="isFirst">Whether the app has no release yet.</param>

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Resources;
 
-namespace ControlPlane.Server.Applying;
+namespace ControlPlane.Tooling.Applying;
 
 /// <summary>Formats object names for the command line.</summary>
 internal static class ObjectLabel

@@ -2,9 +2,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Resources;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>A version that was rolled out successfully. Stored as the immutable ConfigMap <c>APP.vN</c>.</summary>
 /// <param name="User">As reported by the client that made the release.</param>

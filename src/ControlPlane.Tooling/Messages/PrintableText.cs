@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace ControlPlane.Server.Messages;
+namespace ControlPlane.Tooling.Messages;
 
 /// <summary>
 /// Escapes control characters in object data for terminal output. Otherwise anyone who can write an object could inject

@@ -6,9 +6,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>One version of an app, and the objects that run it. Pure.</summary>
 /// <param name="Image">Pinned by digest, so that <c>rollout undo</c> returns to the same files.</param>

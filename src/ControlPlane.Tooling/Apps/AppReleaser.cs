@@ -10,9 +10,9 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Client.Http;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>What a release is to run.</summary>
 /// <param name="Config">Base64 values by name.</param>

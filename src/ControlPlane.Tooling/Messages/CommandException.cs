@@ -1,4 +1,4 @@
-namespace ControlPlane.Server.Messages;
+namespace ControlPlane.Tooling.Messages;
 
 /// <summary>
 /// Fails a command with exit code 1. The message is written to standard error and should give the cause and the next

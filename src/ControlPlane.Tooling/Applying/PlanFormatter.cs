@@ -2,9 +2,9 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Applying;
+namespace ControlPlane.Tooling.Applying;
 
 /// <summary>The predicted placements of one object's pods.</summary>
 /// <param name="StayingCount">The number of existing pods that are kept.</param>

@@ -8,9 +8,9 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Applying;
+namespace ControlPlane.Tooling.Applying;
 
 /// <summary>The result of applying one object.</summary>
 /// <param name="Object">The object as now stored.</param>

@@ -2,9 +2,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>The optional file beside the Procfile. It is stored with each release.</summary>
 internal sealed record AppSettings(JsonObject Document)

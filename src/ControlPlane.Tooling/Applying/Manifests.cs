@@ -4,9 +4,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Server.Messages;
+using ControlPlane.Tooling.Messages;
 
-namespace ControlPlane.Server.Applying;
+namespace ControlPlane.Tooling.Applying;
 
 /// <summary>One object from the user's manifest files.</summary>
 /// <param name="Body">The object as written.</param>

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Controllers.Acme;
 
-namespace ControlPlane.Server.Apps;
+namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Derives an app's URL from its Ingress.</summary>
 internal static class AppAddress
