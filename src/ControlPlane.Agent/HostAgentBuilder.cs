@@ -45,7 +45,7 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         var logger = options.Logger;
         var node = CreateIdentity(name, address);
         var journal = new PodEventRecorder(client, time, name, logger);
-        var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time);
+        var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time, logger);
         var sources = CreateSourceReader(journal);
         var volumes = new ExternalVolumes(Path.GetFullPath(data), new(client, name, time),
             new(_kubelet, sources, journal, options.UsageInterval * 3, time, logger), tasks);

@@ -135,7 +135,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             if (_handover is null)
             {
                 // A successor shares the connections as soon as it listens, so it needs the certificates first.
-                _handover = new(own.Metadata.Uid, _pod.Uid, [_http, _https]);
+                _handover = new(own.Metadata.Uid, _pod.Uid, [_http, _https], _time, _logger);
                 await WhenSyncedAsync(secrets.Values, cancellationToken);
                 await SyncSecretsAsync(group, secrets);
             }

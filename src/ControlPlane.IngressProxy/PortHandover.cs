@@ -1,6 +1,8 @@
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Platform;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.IngressProxy;
 
@@ -9,7 +11,8 @@ namespace ControlPlane.IngressProxy;
 /// A proxy that serves has an abstract Unix socket, which the agent also takes as the sign that it is ready. Only
 /// processes of the same user can use it.
 /// </summary>
-internal sealed class PortHandover(string nodeUid, string podUid, IReadOnlyList<IngressListener> listeners)
+internal sealed class PortHandover(
+    string nodeUid, string podUid, IReadOnlyList<IngressListener> listeners, TimeProvider time, ILogger logger)
     : IAsyncDisposable
 {
     private const int KeySizeMaxBytes = 256;
@@ -17,9 +20,9 @@ internal sealed class PortHandover(string nodeUid, string podUid, IReadOnlyList<
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(10);
 
     private readonly string _prefix = $"{BuiltInIngress.Name}/{nodeUid}/";
-    private readonly CancellationTokenSource _withdrawn = new();
+    private readonly TaskSupervisor _tasks = new(logger, time);
     private readonly Lock _lock = new();
-    private Task? _serving;
+    private Socket? _server;
 
     /// <summary>Whether another proxy of this node is serving.</summary>
     public bool HasPeer => Peers().Count > 0;
@@ -29,11 +32,12 @@ internal sealed class PortHandover(string nodeUid, string podUid, IReadOnlyList<
     {
         lock (_lock)
         {
-            if (_serving is not null) return;
+            if (_server is not null) return;
             var server = NewSocket();
             server.Bind(new UnixDomainSocketEndPoint($"\0{_prefix}{podUid}"));
             server.Listen();
-            _serving = ServeAsync(server);
+            _server = server;
+            _tasks.Run("port-handover", stopping => ServeAsync(server, stopping));
         }
     }
 
@@ -65,8 +69,8 @@ internal sealed class PortHandover(string nodeUid, string podUid, IReadOnlyList<
 
     public async ValueTask DisposeAsync()
     {
-        await _withdrawn.CancelAsync();
-        await (_serving ?? Task.CompletedTask);
+        await _tasks.DisposeAsync();
+        _server?.Dispose();
     }
 
     private static Socket NewSocket() => new(AddressFamily.Unix, SocketType.Seqpacket, ProtocolType.Unspecified);
@@ -77,17 +81,16 @@ internal sealed class PortHandover(string nodeUid, string podUid, IReadOnlyList<
             .Where(name => name.StartsWith(_prefix, StringComparison.Ordinal) && name != _prefix + podUid),
     ];
 
-    private async Task ServeAsync(Socket server)
+    private async Task ServeAsync(Socket server, CancellationToken stopping)
     {
-        using var owned = server;
         var request = new byte[KeySizeMaxBytes];
-        while (!_withdrawn.IsCancellationRequested)
+        while (!stopping.IsCancellationRequested)
         {
             try
             {
-                using var channel = await server.AcceptAsync(_withdrawn.Token);
+                using var channel = await server.AcceptAsync(stopping);
                 if (!Descriptors.IsSameUser(channel)) continue;
-                using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_withdrawn.Token);
+                using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
                 timeout.CancelAfter(ReplyTimeout);
                 var length = await channel.ReceiveAsync(request, timeout.Token);
                 var key = Encoding.UTF8.GetString(request, 0, length);

@@ -57,6 +57,12 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
     public void RunOnce(string name, Func<CancellationToken, Task> work) =>
         Track(name, EscalateAsync(name, work, mayReturn: true));
 
+    /// <summary>
+    /// Takes over a task that is already running and cannot be repeated, such as serving one connection. Its failure is
+    /// reported, and disposal waits for it.
+    /// </summary>
+    public void Adopt(string name, Task task) => Track(name, ObserveAsync(name, task));
+
     /// <summary>Repeats a round, and waits for the interval before each one.</summary>
     public void Every(string name, TimeSpan interval, Func<CancellationToken, Task> round) => Run(name, async token =>
     {
@@ -165,6 +171,18 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
             var pause = Task.Delay(delay, time, Stopping);
             Report(name, error);
             await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task ObserveAsync(string name, Task task)
+    {
+        try
+        {
+            await task;
+        }
+        catch (Exception error)
+        {
+            if (!IsShutdown(error)) Report(name, error);
         }
     }
 

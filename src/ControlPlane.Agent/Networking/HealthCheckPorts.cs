@@ -5,6 +5,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Platform;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -12,7 +13,8 @@ namespace ControlPlane.Agent.Networking;
 /// Serves each Service's <c>healthCheckNodePort</c> as kube-proxy does: 200 if this node has a ready endpoint, and
 /// otherwise 503. Not thread-safe.
 /// </summary>
-internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvider time) : IAsyncDisposable
+internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvider time, ILogger logger)
+    : IAsyncDisposable
 {
     private readonly Dictionary<int, Listener> _listeners = [];
 
@@ -30,7 +32,7 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
             try
             {
                 if (unused.Remove(port)) _listeners[port].Response = response;
-                else _listeners[port] = new(new IPEndPoint(address, port), response, time);
+                else _listeners[port] = new(new IPEndPoint(address, port), response, time, logger);
             }
             catch (SocketException error)
             {
@@ -71,32 +73,27 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
 
         private readonly Socket _socket;
         private readonly ConnectionLimiter _limiter;
-        private readonly CancellationTokenSource _stopping = new();
-        private readonly Task _serving;
 
-        public Listener(IPEndPoint endpoint, byte[] response, TimeProvider time)
+        public Listener(IPEndPoint endpoint, byte[] response, TimeProvider time, ILogger logger)
         {
             Response = response;
-            _limiter = new(ClientsMax, time, _stopping.Token);
+            _limiter = new("health-check-port", ClientsMax, time, logger);
             _socket = PortGuard.Bind(endpoint, SocketType.Stream);
             _socket.Listen();
-            _serving = Task.Run(() => _limiter.AcceptLoopAsync(AcceptAsync));
+            _limiter.StartAccepting(AcceptAsync);
         }
 
         public byte[] Response { get; set; }
 
         public async ValueTask DisposeAsync()
         {
-            await _stopping.CancelAsync();
-            await _serving;
-            await _limiter.CloseAsync();
+            await _limiter.DisposeAsync();
             _socket.Dispose();
-            _stopping.Dispose();
         }
 
         private async Task AcceptAsync()
         {
-            var client = await _socket.AcceptAsync(_stopping.Token);
+            var client = await _socket.AcceptAsync(_limiter.Stopping);
             if (!_limiter.TryServe(() => RespondAsync(client))) client.Dispose();
         }
 
@@ -104,7 +101,7 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
         private async Task RespondAsync(Socket accepted)
         {
             using var client = accepted;
-            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_limiter.Stopping);
             deadline.CancelAfter(ConnectionTimeMax);
             var buffer = new byte[1024];
             var received = await client.ReceiveAsync(buffer, deadline.Token);

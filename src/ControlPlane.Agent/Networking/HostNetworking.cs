@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Client;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -21,12 +22,13 @@ namespace ControlPlane.Agent.Networking;
 /// <param name="nodeAddress">The address at which other nodes reach this one.</param>
 /// <param name="name">The node name.</param>
 internal sealed class HostNetworking(
-    string data, IPAddress nodeAddress, string name, IPodEventRecorder journal, TimeProvider time) : IAsyncDisposable
+    string data, IPAddress nodeAddress, string name, IPodEventRecorder journal, TimeProvider time, ILogger logger)
+    : IAsyncDisposable
 {
     private const string Forwarding = "/proc/sys/net/ipv4/ip_forward";
 
     private readonly PodNetworks _networks = new();
-    private readonly NftablesRules _rules = new(Path.GetFullPath(data), time);
+    private readonly NftablesRules _rules = new(Path.GetFullPath(data), time, logger);
     private readonly HostFirewall _firewall = new();
     private readonly NodeTunnel _tunnel = new(nodeAddress);
     private readonly DnsResolver _resolver = new(DnsResolver.HostServers, time);
@@ -322,7 +324,7 @@ internal sealed class HostNetworking(
                 var file = Path.Combine(data, "name-ports");
                 var last = File.Exists(file) ? File.ReadAllLines(file) : [];
                 int PortAt(int line) => ushort.TryParse(last.ElementAtOrDefault(line), out var port) ? port : 0;
-                _dnsServer = new(_resolver, PortAt(0), PortAt(1), time);
+                _dnsServer = new(_resolver, PortAt(0), PortAt(1), time, logger);
                 File.WriteAllText(file, $"{_dnsServer.Udp.Port}\n{_dnsServer.Tcp.Port}\n");
             }
 

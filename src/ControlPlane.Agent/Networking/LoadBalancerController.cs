@@ -30,8 +30,8 @@ internal sealed class LoadBalancerController(
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await using var group = new InformerGroup(client, time);
-        await using var ports = new LoadBalancerPorts(network.IsForwarded, network.Cache, time);
-        await using var health = new HealthCheckPorts(network.NodeAddress, network.NodeName, time);
+        await using var ports = new LoadBalancerPorts(network.IsForwarded, network.Cache, time, logger);
+        await using var health = new HealthCheckPorts(network.NodeAddress, network.NodeName, time, logger);
         try
         {
             // Until the first LoadBalancer exists, this is the only watch.

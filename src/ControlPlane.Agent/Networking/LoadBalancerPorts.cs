@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Control;
 using ControlPlane.Platform;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -12,8 +13,8 @@ namespace ControlPlane.Agent.Networking;
 /// </summary>
 /// <param name="isForwarded">Returns whether a node port or a pod's host port has the port of a rule.</param>
 /// <param name="cache">Keeps the owners of the ports across restarts.</param>
-internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, NetworkCache cache, TimeProvider time)
-    : IAsyncDisposable
+internal sealed class LoadBalancerPorts(
+    Func<DnatRule, bool> isForwarded, NetworkCache cache, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private readonly PortGuard _guard = new(time);
     private readonly Dictionary<(byte Protocol, int Port), PortProxy> _sockets = [];
@@ -97,7 +98,7 @@ internal sealed class LoadBalancerPorts(Func<DnatRule, bool> isForwarded, Networ
             try
             {
                 if (_sockets.TryGetValue(KeyOf(rule), out var socket)) socket.Rule = rule;
-                else _sockets[KeyOf(rule)] = new(rule, time);
+                else _sockets[KeyOf(rule)] = new(rule, time, logger);
             }
             catch (SocketException error)
             {

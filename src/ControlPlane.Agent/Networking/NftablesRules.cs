@@ -7,6 +7,7 @@ using System.Text;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.Nodes;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -15,7 +16,7 @@ namespace ControlPlane.Agent.Networking;
 /// Falls back to <see cref="UserspaceProxy"/> on kernels without nf_tables.
 /// </summary>
 /// <param name="data">The agent's data directory. Each agent on a host has its own table.</param>
-internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisposable
+internal sealed class NftablesRules(string data, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const string ByAddress = "addresses", ByPort = "ports", HairpinSet = "themselves";
     private const string Rejecting = "no-endpoints";
@@ -152,7 +153,7 @@ internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisp
         catch (NetlinkException rejection) when (rejection.IsPermanent && !_hasNftables)
         {
             File.WriteAllBytes(_proxyMarkerFile, []);
-            _proxies = new(time);
+            _proxies = new(time, logger);
         }
 
         if (_proxies is null && !_hasNftables) KeepHalfClosedConnections();

@@ -3,12 +3,15 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Nftables;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>A userspace TCP or UDP proxy that implements one <see cref="Rule"/> without nftables.</summary>
 internal sealed class PortProxy : IAsyncDisposable
 {
+    public const string TaskName = "port-proxy";
+
     // Each client costs one or two descriptors and a buffer. Further clients are rejected.
     private const int ClientsMax = 4096;
     private const int DatagramSizeMaxBytes = 65_535;
@@ -19,15 +22,13 @@ internal sealed class PortProxy : IAsyncDisposable
     private readonly Socket _listener;
     private readonly ConcurrentDictionary<EndPoint, Flow> _flows = [];
     private readonly ConnectionLimiter _limiter;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _serving;
     private byte[]? _datagram;
 
     /// <exception cref="SocketException">The port is in use.</exception>
-    public PortProxy(DnatRule forward, TimeProvider time)
+    public PortProxy(DnatRule forward, TimeProvider time, ILogger logger)
     {
         Rule = forward;
-        _limiter = new(ClientsMax, time, _stopping.Token);
+        _limiter = new(TaskName, ClientsMax, time, logger);
         var isTcp = forward.Protocol == DnatRule.Tcp;
         _listener = new(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
         try
@@ -44,7 +45,7 @@ internal sealed class PortProxy : IAsyncDisposable
             throw;
         }
 
-        _serving = Task.Run(() => _limiter.AcceptLoopAsync(isTcp ? AcceptConnectionAsync : ReceiveDatagramAsync));
+        _limiter.StartAccepting(isTcp ? AcceptConnectionAsync : ReceiveDatagramAsync);
     }
 
     /// <summary>
@@ -56,15 +57,14 @@ internal sealed class PortProxy : IAsyncDisposable
     /// <summary>Releases the port synchronously, then waits for all client connections to close.</summary>
     public async ValueTask DisposeAsync()
     {
-        _stopping.Cancel();
+        var closing = _limiter.DisposeAsync();
         _listener.Dispose();
-        await _serving;
-        await _limiter.CloseAsync();
+        await closing;
     }
 
     private async Task AcceptConnectionAsync()
     {
-        var client = await _listener.AcceptAsync(_stopping.Token);
+        var client = await _listener.AcceptAsync(_limiter.Stopping);
         if (ChooseTarget(client.RemoteEndPoint!) is not { } target
             || !_limiter.TryServe(() => ConnectAsync(client, target))) client.Dispose();
     }
@@ -72,7 +72,7 @@ internal sealed class PortProxy : IAsyncDisposable
     private async Task ConnectAsync(Socket accepted, IPEndPoint target)
     {
         using var client = accepted;
-        using var server = await PodNetwork.ConnectAsync(null, target, _stopping.Token);
+        using var server = await PodNetwork.ConnectAsync(null, target, _limiter.Stopping);
         client.NoDelay = server.NoDelay = true;
         await Task.WhenAll(CopyAsync(client, server), CopyAsync(server, client));
 
@@ -80,7 +80,7 @@ internal sealed class PortProxy : IAsyncDisposable
         {
             var isClean = await ConnectionLimiter.TryAsync(async () =>
             {
-                await new NetworkStream(from).CopyToAsync(new NetworkStream(to), _stopping.Token);
+                await new NetworkStream(from).CopyToAsync(new NetworkStream(to), _limiter.Stopping);
                 to.Shutdown(SocketShutdown.Send);
             });
             // Abort the other direction too.
@@ -91,7 +91,7 @@ internal sealed class PortProxy : IAsyncDisposable
     private async Task ReceiveDatagramAsync()
     {
         _datagram ??= new byte[DatagramSizeMaxBytes];
-        var received = await _listener.ReceiveFromAsync(_datagram, _listener.LocalEndPoint!, _stopping.Token);
+        var received = await _listener.ReceiveFromAsync(_datagram, _listener.LocalEndPoint!, _limiter.Stopping);
         if (!_flows.TryGetValue(received.RemoteEndPoint, out var sender)
             || !Rule.Targets.Contains(sender.Target) && !Rule.Draining.Contains(sender.Target))
         {
@@ -100,12 +100,12 @@ internal sealed class PortProxy : IAsyncDisposable
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             socket.Connect(target);
             _flows[received.RemoteEndPoint] = sender =
-                new(target, socket, CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token));
+                new(target, socket, CancellationTokenSource.CreateLinkedTokenSource(_limiter.Stopping));
             _limiter.TryServe(() => RelayRepliesAsync(received.RemoteEndPoint, sender));
         }
 
         sender.Idle.CancelAfter(IdleTimeout);
-        await sender.ToTarget.SendAsync(_datagram.AsMemory(0, received.ReceivedBytes), _stopping.Token);
+        await sender.ToTarget.SendAsync(_datagram.AsMemory(0, received.ReceivedBytes), _limiter.Stopping);
     }
 
     private async Task RelayRepliesAsync(EndPoint sender, Flow flow)

@@ -2,6 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Platform;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -9,11 +11,11 @@ namespace ControlPlane.Agent.Networking;
 /// The userspace fallback for kernels without nf_tables: makes the Service addresses local to the host and runs a proxy
 /// on each. Not thread-safe.
 /// </summary>
-internal sealed class UserspaceProxy(TimeProvider time) : IAsyncDisposable
+internal sealed class UserspaceProxy(TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private readonly Dictionary<(IPAddress? Address, byte Protocol, int Port), PortProxy> _proxies = [];
+    private readonly TaskSupervisor _tasks = new(logger, time);
     private HashSet<IPAddress> _routed = [];
-    private Task _closing = Task.CompletedTask;
 
     /// <summary>A message about a port that could not be bound, or null if all were.</summary>
     public string? Error { get; private set; }
@@ -33,7 +35,7 @@ internal sealed class UserspaceProxy(TimeProvider time) : IAsyncDisposable
             try
             {
                 if (_proxies.TryGetValue(port.Key, out var relay)) relay.Rule = port.First();
-                else _proxies[port.Key] = new(port.First(), time);
+                else _proxies[port.Key] = new(port.First(), time, logger);
             }
             catch (SocketException taken)
             {
@@ -50,14 +52,14 @@ internal sealed class UserspaceProxy(TimeProvider time) : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Close([.. _proxies.Keys]);
-        await _closing;
+        await _tasks.DisposeAsync();
     }
 
     private void Close(List<(IPAddress?, byte, int)> ports)
     {
         foreach (var port in ports)
         {
-            if (_proxies.Remove(port, out var relay)) _closing = Task.WhenAll(_closing, relay.DisposeAsync().AsTask());
+            if (_proxies.Remove(port, out var relay)) _tasks.Adopt(PortProxy.TaskName, relay.DisposeAsync().AsTask());
         }
     }
 

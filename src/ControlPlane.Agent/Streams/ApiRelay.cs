@@ -33,11 +33,9 @@ internal sealed class ApiRelay : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ConcurrentDictionary<Uri, long> _failedAt = new();
-    private readonly CancellationTokenSource _stopping = new();
     private readonly ConnectionLimiter _limiter;
     private readonly Lock _opening = new();
     private Socket? _listener;
-    private Task _serving = Task.CompletedTask;
 
     /// <param name="data">The agent's data directory, where the port is saved for the next agent.</param>
     /// <param name="servers">Returns the servers in order of preference.</param>
@@ -47,7 +45,7 @@ internal sealed class ApiRelay : IAsyncDisposable
         _servers = servers;
         _time = time;
         _logger = logger;
-        _limiter = new(ClientsMax, time, _stopping.Token);
+        _limiter = new("api-relay", ClientsMax, time, logger);
     }
 
     /// <summary>Listens if an earlier agent did, whose pods may still be running.</summary>
@@ -64,11 +62,7 @@ internal sealed class ApiRelay : IAsyncDisposable
             if (_listener is null)
             {
                 var listener = _listener = Listen();
-                _serving = Task.Run(() => _limiter.AcceptLoopAsync(async () =>
-                {
-                    var client = await listener.AcceptAsync(_stopping.Token);
-                    if (!_limiter.TryServe(() => RelayAsync(client))) client.Dispose();
-                }));
+                _limiter.StartAccepting(() => AcceptAsync(listener));
             }
 
             return (IPEndPoint)_listener.LocalEndPoint!;
@@ -77,11 +71,8 @@ internal sealed class ApiRelay : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _serving;
+        await _limiter.DisposeAsync();
         _listener?.Dispose();
-        await _limiter.CloseAsync();
-        _stopping.Dispose();
     }
 
     private Socket Listen()
@@ -106,13 +97,19 @@ internal sealed class ApiRelay : IAsyncDisposable
         return listener;
     }
 
+    private async Task AcceptAsync(Socket listener)
+    {
+        var client = await listener.AcceptAsync(_limiter.Stopping);
+        if (!_limiter.TryServe(() => RelayAsync(client))) client.Dispose();
+    }
+
     private async Task RelayAsync(Socket accepted)
     {
         using var client = accepted;
         using var server = await HandshakeAsync(client);
         if (server is null) return;
         client.NoDelay = true;
-        await SocketPipe.RunAsync(client, server, _stopping.Token);
+        await SocketPipe.RunAsync(client, server, _limiter.Stopping);
     }
 
     /// <summary>
@@ -123,7 +120,7 @@ internal sealed class ApiRelay : IAsyncDisposable
     private async Task<Socket?> HandshakeAsync(Socket client)
     {
         using var timeout = new CancellationTokenSource(HandshakeTimeout, _time);
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token, timeout.Token);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(_limiter.Stopping, timeout.Token);
         var hello = await ReadRecordAsync(client, done.Token);
         var untried = new Queue<Uri>(_servers().Distinct().OrderBy(
             server => _failedAt.TryGetValue(server, out var at) && _time.GetElapsedTime(at) < Penalty));

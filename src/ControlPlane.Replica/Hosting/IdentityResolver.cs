@@ -106,7 +106,7 @@ internal static class IdentityResolver
         var connector = ConnectorOf(options, diskId);
         var address = options.PeerListen ?? options.InitialCluster.First(member => member.Name == options.Name).Address;
         await using var listener =
-            new PeerListener(connector, address, options.Logger, (_, _, _) => Task.CompletedTask);
+            new PeerListener(connector, address, options.TimeProvider, options.Logger, (_, _, _) => Task.CompletedTask);
         return await QueryAsync(
             options, others, diskId, problem => LogWaiting(options, others, problem), cancellationToken);
     }

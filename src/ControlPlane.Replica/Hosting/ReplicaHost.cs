@@ -97,7 +97,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         _core = new ReplicaCore(core, node, recovered.State, incarnation, _io, own);
         if (options.PeerListen is not null || node.Configuration.Members.Any(member => member.Id != self))
         {
-            _listener = new PeerListener(connector, ListenAddress(node), options.Logger, ServePeerAsync);
+            _listener = new PeerListener(
+                connector, ListenAddress(node), options.TimeProvider, options.Logger, ServePeerAsync);
         }
 
         // A new disk may belong to a wiped member. Contact the peers first, so that any that know its old disk ID

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Peers;
@@ -10,19 +11,18 @@ internal sealed class PeerListener : IAsyncDisposable
 {
     private static readonly TimeSpan HelloTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly HashSet<Task> _connections = [];
+    private readonly TaskSupervisor _tasks;
     private readonly PeerConnector _connector;
     private readonly ILogger _logger;
     private readonly Func<Stream, Hello, CancellationToken, Task> _serve;
     private readonly TcpListener _listener;
-    private readonly Task _accepting;
 
     /// <param name="serve">Serves one connection until it closes. The stream is disposed afterward.</param>
     /// <exception cref="IOException">The address cannot be bound.</exception>
-    public PeerListener(
-        PeerConnector connector, string address, ILogger logger, Func<Stream, Hello, CancellationToken, Task> serve)
+    public PeerListener(PeerConnector connector, string address, TimeProvider time, ILogger logger,
+        Func<Stream, Hello, CancellationToken, Task> serve)
     {
+        _tasks = new(logger, time);
         _connector = connector;
         _logger = logger;
         _serve = serve;
@@ -37,18 +37,14 @@ internal sealed class PeerListener : IAsyncDisposable
             throw new IOException($"listen for peers on {address}: {problem.Message}", problem);
         }
 
-        _accepting = Task.Run(AcceptAsync);
+        _tasks.Run("peer-listener", _ => Task.Run(AcceptAsync));
     }
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _tasks.CancelAsync();
         _listener.Stop();
-        await _accepting;
-        Task[] open;
-        lock (_connections) open = [.. _connections];
-        await Task.WhenAll(open);
-        _stopping.Dispose();
+        await _tasks.DisposeAsync();
     }
 
     private static IPAddress Resolve(string host)
@@ -61,12 +57,12 @@ internal sealed class PeerListener : IAsyncDisposable
 
     private async Task AcceptAsync()
     {
-        while (!_stopping.IsCancellationRequested)
+        while (!_tasks.Stopping.IsCancellationRequested)
         {
             Socket socket;
             try
             {
-                socket = await _listener.AcceptSocketAsync(_stopping.Token);
+                socket = await _listener.AcceptSocketAsync(_tasks.Stopping);
             }
             catch (Exception end) when (end is OperationCanceledException or ObjectDisposedException)
             {
@@ -79,14 +75,7 @@ internal sealed class PeerListener : IAsyncDisposable
             }
 
             TcpKeepAlive.Apply(socket);
-            var connection = ServeAsync(socket);
-            lock (_connections) _connections.Add(connection);
-            _ = connection.ContinueWith(
-                ended =>
-                {
-                    lock (_connections) _connections.Remove(ended);
-                },
-                TaskScheduler.Default);
+            _tasks.Adopt("peer-connection", ServeAsync(socket));
         }
     }
 
@@ -97,12 +86,12 @@ internal sealed class PeerListener : IAsyncDisposable
         {
             if (await HandshakeAsync(socket) is not { } accepted) return;
             await using var stream = accepted.Stream;
-            await _serve(stream, accepted.Hello, _stopping.Token);
+            await _serve(stream, accepted.Hello, _tasks.Stopping);
         }
         catch (Exception problem) when (problem is IOException or InvalidDataException or AuthenticationException
             or SocketException or OperationCanceledException)
         {
-            if (!_stopping.IsCancellationRequested && problem is InvalidDataException or AuthenticationException)
+            if (!_tasks.Stopping.IsCancellationRequested && problem is InvalidDataException or AuthenticationException)
             {
                 _logger.LogWarning("connection from {Remote}: {Problem}", remote, problem.Message);
             }
@@ -115,7 +104,7 @@ internal sealed class PeerListener : IAsyncDisposable
 
     private async Task<(Stream Stream, Hello Hello)?> HandshakeAsync(Socket socket)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_tasks.Stopping);
         timeout.CancelAfter(HelloTimeout);
         return await _connector.AcceptAsync(socket, _logger, timeout.Token);
     }

@@ -86,11 +86,16 @@ public sealed partial class TidyTests
     }
 
     [Fact]
-    public void No_host_stores_a_task()
+    public void No_host_or_listener_stores_a_task()
     {
+        const string listens = @"\.Listen\(|\bTcpListener\b|\.Accept(Socket)?Async\(|\.ReceiveFromAsync\(";
+
         // The Raft loop has its own handler of fatal errors.
-        var fields = Lines("Host.cs").Where(line => line.Path.StartsWith("src/")
-            && !line.Path.EndsWith("/ReplicaHost.cs") && Regex.IsMatch(line.Text, @"\bTask(\?|\[\]|>)? _\w+"));
+        var owners = Repository.Files("src", ".cs")
+            .Where(path => path.EndsWith("Host.cs") || Regex.IsMatch(Repository.Read(path), listens))
+            .Where(path => !path.EndsWith("/ReplicaHost.cs")).ToHashSet();
+        var fields = Lines(".cs").Where(line => owners.Contains(line.Path)
+            && Regex.IsMatch(line.Text, @"(?<!Func<.*)\bTask(\?|\[\]|>)? _\w+"));
         Assert.Empty(fields.Select(line => $"register the task with a TaskSupervisor: {line}"));
     }
 

@@ -4,6 +4,7 @@ using ControlPlane.IngressProxy;
 using ControlPlane.Platform;
 using ControlPlane.Tests.Agent;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.IngressProxy;
@@ -308,9 +309,10 @@ public sealed class TransparencyTests : IAsyncDisposable
     {
         var (client, pod, _) = await _proxy.ForwardAsync($"{Get}\r\n");
         var node = $"{Guid.NewGuid()}";
-        await using var offer = new PortHandover(node, "old", [_proxy.Listener]);
+        await using var offer =
+            new PortHandover(node, "old", [_proxy.Listener], TimeProvider.System, NullLogger.Instance);
         offer.Offer();
-        await using var request = new PortHandover(node, "new", []);
+        await using var request = new PortHandover(node, "new", [], TimeProvider.System, NullLogger.Instance);
         Assert.Null(await request.RequestAsync("https://127.0.0.1:0", Token));
         await using var successor = new IngressListener(_ => Task.CompletedTask, null, TimeProvider.System)
         {

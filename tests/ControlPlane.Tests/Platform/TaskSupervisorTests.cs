@@ -36,6 +36,20 @@ public sealed class TaskSupervisorTests
     }
 
     [Fact]
+    public async Task Disposal_waits_for_an_adopted_task_whose_failure_is_logged()
+    {
+        var tasks = Create();
+        var connection = new TaskCompletionSource();
+        tasks.Adopt("test-adopted", connection.Task);
+        var disposal = tasks.DisposeAsync();
+        Assert.False(disposal.IsCompleted);
+
+        connection.SetException(new InvalidOperationException("a bug"));
+        await disposal;
+        Assert.Equal(["task test-adopted failed: a bug"], _log);
+    }
+
+    [Fact]
     public async Task A_periodic_task_has_more_rounds_after_one_has_thrown()
     {
         await using var tasks = Create();

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking.Dns;
 
@@ -20,23 +21,21 @@ internal sealed class DnsServer : IAsyncDisposable
     private readonly Socket _datagrams;
     private readonly Socket _connections;
     private readonly ConnectionLimiter _limiter;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _serving;
 
     /// <param name="udpPort">
     /// The preferred port, or 0 for any. Another is used if it is taken, and likewise for TCP.
     /// </param>
-    public DnsServer(DnsResolver resolver, int udpPort, int tcpPort, TimeProvider time)
+    public DnsServer(DnsResolver resolver, int udpPort, int tcpPort, TimeProvider time, ILogger logger)
     {
         _resolver = resolver;
-        _limiter = new(ConcurrencyMax, time, _stopping.Token);
+        _limiter = new("dns-server", ConcurrencyMax, time, logger);
         _datagrams = Bind(SocketType.Dgram, ProtocolType.Udp, udpPort);
         _connections = Bind(SocketType.Stream, ProtocolType.Tcp, tcpPort);
         _connections.Listen();
         Udp = (IPEndPoint)_datagrams.LocalEndPoint!;
         Tcp = (IPEndPoint)_connections.LocalEndPoint!;
-        _serving = Task.WhenAll(
-            _limiter.AcceptLoopAsync(ReceiveDatagramAsync), _limiter.AcceptLoopAsync(AcceptConnectionAsync));
+        _limiter.StartAccepting(ReceiveDatagramAsync);
+        _limiter.StartAccepting(AcceptConnectionAsync);
     }
 
     public IPEndPoint Udp { get; }
@@ -45,12 +44,9 @@ internal sealed class DnsServer : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _serving;
-        await _limiter.CloseAsync();
+        await _limiter.DisposeAsync();
         _datagrams.Dispose();
         _connections.Dispose();
-        _stopping.Dispose();
     }
 
     private static Socket Bind(SocketType type, ProtocolType protocol, int port)
@@ -71,19 +67,20 @@ internal sealed class DnsServer : IAsyncDisposable
     private async Task ReceiveDatagramAsync()
     {
         var buffer = new byte[DnsQuery.DatagramSizeMaxBytes];
-        var received = await _datagrams.ReceiveFromAsync(buffer, Udp, _stopping.Token);
+        var received = await _datagrams.ReceiveFromAsync(buffer, Udp, _limiter.Stopping);
         // Drop the query if the limit is reached. The client retries.
         _limiter.TryServe(async () =>
         {
             var response = await _resolver.ResolveAsync(
-                buffer[..received.ReceivedBytes], isTcp: false, _stopping.Token);
-            if (response is not null) await _datagrams.SendToAsync(response, received.RemoteEndPoint, _stopping.Token);
+                buffer[..received.ReceivedBytes], isTcp: false, _limiter.Stopping);
+            if (response is null) return;
+            await _datagrams.SendToAsync(response, received.RemoteEndPoint, _limiter.Stopping);
         });
     }
 
     private async Task AcceptConnectionAsync()
     {
-        var client = await _connections.AcceptAsync(_stopping.Token);
+        var client = await _connections.AcceptAsync(_limiter.Stopping);
 
         // Reserve half of the slots for UDP, so that idle connections cannot starve it.
         if (_limiter.FreeCount <= ConcurrencyMax / 2 || !_limiter.TryServe(() => ServeConnectionAsync(client)))
@@ -95,7 +92,7 @@ internal sealed class DnsServer : IAsyncDisposable
     private async Task ServeConnectionAsync(Socket client)
     {
         await using var stream = new NetworkStream(client, ownsSocket: true);
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_limiter.Stopping);
         deadline.CancelAfter(ConnectionTimeMax);
         while (await _resolver.ResolveAsync(
             await DnsTcpFraming.ReadAsync(stream, deadline.Token), isTcp: true, deadline.Token)

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Tests.Controllers.Scheduling;
 using CsCheck;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Networking;
@@ -60,7 +61,7 @@ public sealed class DnsTests
     [InlineData(false)]
     public async Task An_external_name_is_forwarded_to_the_first_upstream_that_responds(bool isTcp)
     {
-        await using var outside = new DnsServer(Resolver(), 0, 0, TimeProvider.System);
+        await using var outside = new DnsServer(Resolver(), 0, 0, TimeProvider.System, NullLogger.Instance);
 
         // Refuses both protocols: it never listens, and its UDP socket is connected elsewhere.
         using var rejecting =

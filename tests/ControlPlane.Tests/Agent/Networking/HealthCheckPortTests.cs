@@ -34,7 +34,8 @@ public sealed class HealthCheckPortTests : IDisposable
             + $"ports: [{{port: 80}}], externalTrafficPolicy: Local, healthCheckNodePort: {Port}}}"));
         api.Create(EndpointSlice.Resource,
             Parse("metadata: {name: s, labels: {kubernetes.io/service-name: s}}, addressType: IPv4"));
-        await using var network = new HostNetworking(_data.FullName, IPAddress.Loopback, "here", null!, Clock);
+        await using var network =
+            new HostNetworking(_data.FullName, IPAddress.Loopback, "here", null!, Clock, NullLogger.Instance);
         var warnings = new NetworkWarnings(new(api, Clock, NullLogger.Instance), "test", "here");
         using var stopping = new CancellationTokenSource();
         var running = new LoadBalancerController(api, network, warnings, Clock, NullLogger.Instance)
@@ -65,7 +66,7 @@ public sealed class HealthCheckPortTests : IDisposable
     {
         using var occupant = new TcpListener(IPAddress.Loopback, Port);
         occupant.Start();
-        await using var ports = new HealthCheckPorts(IPAddress.Loopback, "here", Clock);
+        await using var ports = new HealthCheckPorts(IPAddress.Loopback, "here", Clock, NullLogger.Instance);
         Service[] services = [new() { Spec = new() { HealthCheckNodePort = Port } }];
         Assert.Equal("PortUnavailable", Assert.Single(await ports.SetAsync(services, [])).Reason);
         occupant.Stop();

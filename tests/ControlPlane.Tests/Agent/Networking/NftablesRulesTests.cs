@@ -5,6 +5,7 @@ using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Harness;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Agent.Networking;
 
@@ -110,7 +111,7 @@ public sealed class NftablesRulesTests
         routes.AddAddress(RouteMessages.LoopbackLink, Range.BaseAddress);
         routes.Send();
         using var scratch = new Scratch();
-        var rules = new NftablesRules(scratch.DirectoryPath, TimeProvider.System);
+        var rules = new NftablesRules(scratch.DirectoryPath, TimeProvider.System, NullLogger.Instance);
         rules.Set("probe", Range, []);
         Assert.SkipUnless(rules.Warning is null, "this kernel has no nf_tables");
         test(rules);

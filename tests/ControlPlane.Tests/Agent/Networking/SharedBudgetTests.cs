@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Agent.Networking;
 
@@ -131,12 +132,12 @@ public sealed class SharedBudgetTests : IDisposable
         var young = new ObjectName("blue", "young");
         List<DnatRule> rules =
             [new(IPAddress.Loopback, DnatRule.Tcp, 9000, []) { PortUse = LoadBalancerUse.BoundByPod }];
-        await using (var ports = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System))
+        await using (var ports = CreatePorts(_ => false))
         {
             Assert.Empty(await ports.SetAsync([(young, rules)]));
         }
 
-        await using var restarted = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System);
+        await using var restarted = CreatePorts(_ => false);
         Assert.Equal(KeyValuePair.Create(old, "port 9000 is in use by a Service in another namespace"),
             Assert.Single(await restarted.SetAsync([(old, rules), (young, rules)])));
     }
@@ -147,7 +148,7 @@ public sealed class SharedBudgetTests : IDisposable
         var blue = new ObjectName("blue", "web");
         var red = new ObjectName("red", "web");
         var rule = new DnatRule(IPAddress.Loopback, DnatRule.Tcp, 9000, []) { PortUse = LoadBalancerUse.BoundByPod };
-        await using var ports = new LoadBalancerPorts(one => one.Port == 9001, Cache, TimeProvider.System);
+        await using var ports = CreatePorts(one => one.Port == 9001);
         Assert.Equal([red], (await ports.SetAsync([(blue, [rule]), (red, [rule])])).Keys);
         for (var pass = 0; pass < 2; pass++)
         {
@@ -168,7 +169,7 @@ public sealed class SharedBudgetTests : IDisposable
 
         async Task<List<NetworkWarning<Service>>> ExposeAsync(Service service, NodeBudgets budgets)
         {
-            await using var ports = new LoadBalancerPorts(_ => false, Cache, TimeProvider.System);
+            await using var ports = CreatePorts(_ => false);
             var problems = new List<NetworkWarning<Service>>();
             var rules = Assert.Single(LoadBalancerController.WithinBudgets(
                     [new(service, [], "n", IPAddress.Loopback)], budgets, ports, problems))
@@ -178,6 +179,9 @@ public sealed class SharedBudgetTests : IDisposable
             return problems;
         }
     }
+
+    private LoadBalancerPorts CreatePorts(Func<DnatRule, bool> isForwarded) =>
+        new(isForwarded, Cache, TimeProvider.System, NullLogger.Instance);
 
     private NodeBudgets Isolated()
     {
