@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Streams;
+using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
@@ -21,15 +23,12 @@ public sealed class AgentHost : IAsyncDisposable
 {
     private readonly AgentOptions _options;
     private readonly TaskSupervisor _tasks;
-    private readonly DeadlineQueue _deadlines;
+    private readonly AgentComponents _components;
     private readonly AgentParts _parts;
     private readonly PodRunner _runner;
     private readonly ImmutableHashSet<string> _nodeNames;
     private readonly NodeStatusUpdater _nodeStatus;
     private readonly Informer _pods;
-    private readonly VolumeManager _volumes;
-    private readonly AgentStreams _streams;
-    private bool _isDisposed;
 
     /// <summary>Creates the agent. Nothing runs until <see cref="StartAsync"/> is called.</summary>
     public AgentHost(AgentOptions options)
@@ -37,43 +36,24 @@ public sealed class AgentHost : IAsyncDisposable
         _options = options;
         Directory.CreateDirectory(options.DataDirectory);
         _tasks = new(options.Logger, options.Time);
-        _deadlines = new(options.Time, options.Logger);
+        _components = new(_tasks);
+        var deadlines = _components.Add(new DeadlineQueue(options.Time, options.Logger));
         var name = options.NodeName ?? HostInspector.NodeName();
         var address = options.NodeAddress?.ToString() ?? HostInspector.Address();
         _parts = options.Runtime == AgentRuntime.Simulated
-            ? SimulatedAgentBuilder.Build(options, _deadlines, name, address)
-            : new HostAgentBuilder(options, _tasks).Build(_deadlines, name, address);
+            ? SimulatedAgentBuilder.Build(options, _components, deadlines, name, address)
+            : new HostAgentBuilder(options, _components, _tasks, name, address).Build(deadlines);
         _runner = _parts.Runner;
-        var nodes = _parts.Nodes;
-        _nodeNames = [.. nodes.Select(node => node.Name)];
-        _nodeStatus = new(options.Client, options.Time,
-            new NodeStatusUpdaterOptions(AgentId.ReadOrCreate(options.DataDirectory), options.NodeGracePeriod,
-                options.NodeStatusInterval,
-                options.Logger, options.Random), nodes, _parts.Pressure, _parts.OnNodeChanged);
+        _nodeNames = [.. _parts.Nodes.Select(node => node.Name)];
+        _pods = CreatePodInformer();
 
-        // One watch serves all nodes: an agent with many simulated nodes watches every bound pod and filters locally.
-        var fieldSelector = nodes.Length == 1 ? $"spec.nodeName={nodes[0].Name}" : "spec.nodeName!=";
-        _pods = new(
-            options.Client, Pod.Resource, new ListQuery(FieldSelector: fieldSelector), indexes: [],
-                time: options.Time,
-            chance: options.Random)
-        {
-            KeepsNamesOnly = true,
-            OnInterrupted = interruption => options.Logger.LogWarning(
-                "pod watch interrupted: {Reason}; retrying, pods keep running", interruption.Message),
-            OnHandlerFailed = (change, error) =>
-            {
-                options.Logger.LogError(error, "failed to sync pod {Pod}; skipping it until it changes", change.Name);
-                if (change.New is { } pod) _parts.Journal.SyncFailed(pod, error);
-            },
-        };
-        _volumes = new(
-            options.Client, _nodeNames, _parts.Volumes, _parts.Journal, options.Time, options.Random, options.Logger);
-        _streams = new(CreateStreamSettings(options), [.. nodes.Select(node => node.Name)],
-            new LogHandler(_runner, _parts.Runtime, options.Time),
-            new SessionHandler(_runner, (_parts.Runtime as IHostRuntime)?.Access, options.Time,
-                _parts.Volumes is null ? null : new(_parts.Volumes, options.Client, options.Time)),
-            _parts.Meter, _nodeStatus.SetGracePeriod);
+        // After the builder's components, because the node's first status must list the volumes that are mounted.
+        _nodeStatus = _components.Add(CreateNodeStatusUpdater());
+
+        // After the updater, to which they deliver heartbeat acknowledgments until they are disposed.
+        _components.Add(CreateStreams());
+        _components.Add(new VolumeManager(options.Client, _nodeNames, _parts.Volumes, _parts.Journal, _tasks,
+            options.Time, options.Random, options.Logger));
     }
 
     /// <summary>The names of the nodes that this agent manages.</summary>
@@ -93,17 +73,14 @@ public sealed class AgentHost : IAsyncDisposable
 
     /// <summary>
     /// Adopts the pods found on disk, then registers the nodes and starts watching in the background. Returns
-    /// immediately; the agent keeps retrying while the API is unavailable.
+    /// immediately; the agent keeps retrying while the API is unavailable. If it fails, the agent is disposed.
     /// </summary>
-    public Task StartAsync(CancellationToken cancellationToken)
+    public async Task StartAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        _parts.Servers.Load();
-        _parts.Start?.Invoke();
+        await _components.StartAsync();
         _pods.OnChange(OnPodChanged);
-        _nodeStatus.Start();
         _tasks.RunOnce("agent-startup", ServeAsync);
-        return Task.CompletedTask;
     }
 
     /// <summary>Stops the agent.</summary>
@@ -116,15 +93,12 @@ public sealed class AgentHost : IAsyncDisposable
     /// </param>
     public async Task StopAsync(bool killPods, CancellationToken cancellationToken)
     {
-        if (_isDisposed) return;
-        if (killPods && _parts.Runtime is IHostRuntime runtime)
+        if (_components.IsDisposed) return;
+        if (killPods && _parts.Runtime is IHostRuntime)
         {
             try
             {
-                await _runner.StopAllAsync(cancellationToken);
-                runtime.ReleaseAll();
-                _parts.ExternalVolumes?.UnmountAll();
-                _parts.Release?.Invoke();
+                await _components.TearDownAsync(cancellationToken);
             }
             catch (OperationCanceledException)
             {
@@ -136,16 +110,7 @@ public sealed class AgentHost : IAsyncDisposable
     }
 
     /// <summary>Stops the agent and leaves its pods running.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        if (_isDisposed) return;
-        _isDisposed = true;
-        await _tasks.DisposeAsync();
-        await _streams.DisposeAsync();
-        await _nodeStatus.DisposeAsync();
-        foreach (var part in _parts.Owned) await part.DisposeAsync();
-        _deadlines.Dispose();
-    }
+    public ValueTask DisposeAsync() => _components.DisposeAsync();
 
     private async Task ServeAsync(CancellationToken stopping)
     {
@@ -161,15 +126,10 @@ public sealed class AgentHost : IAsyncDisposable
             return;
         }
 
-        _streams.Start();
-        if (_parts.Network is { } network) await network.ReadRangesAsync(stopping);
+        await _components.ServeAsync(stopping);
         _tasks.RunCritical("pod-informer", _pods.RunAsync);
-        _volumes.Start(_tasks);
-        _parts.Serve?.Invoke();
-        _parts.Network?.Start(_tasks);
         await _pods.WhenSynced(stopping);
-        _parts.Recovered?.Confirm(_pods.Cache.All().Select(pod => pod.Uid).ToHashSet());
-        _parts.ExternalVolumes?.OnPodsSynced();
+        _components.OnPodsSynced(_pods.Cache.All().Select(pod => pod.Uid).ToHashSet());
     }
 
     private void OnPodChanged(CacheChange change)
@@ -183,6 +143,42 @@ public sealed class AgentHost : IAsyncDisposable
         // Skip pods that finished before this agent started, unless their deletion has to be confirmed.
         if (pod.IsFinished && !pod.Metadata.IsBeingDeleted && _runner.Find(pod.Metadata.Uid) is null) return;
         _runner.Observe(_parts.Trim(pod));
+    }
+
+    private Informer CreatePodInformer()
+    {
+        // One watch serves all nodes: an agent with many simulated nodes watches every bound pod and filters locally.
+        var fieldSelector = _parts.Nodes is [var only] ? $"spec.nodeName={only.Name}" : "spec.nodeName!=";
+        var query = new ListQuery(FieldSelector: fieldSelector);
+        var logger = _options.Logger;
+        return new(_options.Client, Pod.Resource, query, indexes: [], time: _options.Time, chance: _options.Random)
+        {
+            KeepsNamesOnly = true,
+            OnInterrupted = interruption => logger.LogWarning(
+                "pod watch interrupted: {Reason}; retrying, pods keep running", interruption.Message),
+            OnHandlerFailed = (change, error) =>
+            {
+                logger.LogError(error, "failed to sync pod {Pod}; skipping it until it changes", change.Name);
+                if (change.New is { } pod) _parts.Journal.SyncFailed(pod, error);
+            },
+        };
+    }
+
+    private NodeStatusUpdater CreateNodeStatusUpdater()
+    {
+        var settings = new NodeStatusUpdaterOptions(AgentId.ReadOrCreate(_options.DataDirectory),
+            _options.NodeGracePeriod, _options.NodeStatusInterval, _options.Logger, _options.Random);
+        return new(_options.Client, _options.Time, settings, _parts.Nodes, _parts.Pressure, _components.OnNodeChanged);
+    }
+
+    private AgentStreams CreateStreams()
+    {
+        var time = _options.Time;
+        var logs = new LogHandler(_runner, _parts.Runtime, time);
+        var transfers = _parts.Volumes is { } volumes ? new VolumeTransfers(volumes, _options.Client, time) : null;
+        var sessions = new SessionHandler(_runner, (_parts.Runtime as IHostRuntime)?.Access, time, transfers);
+        List<string> nodes = [.. _parts.Nodes.Select(node => node.Name)];
+        return new(CreateStreamSettings(_options), nodes, logs, sessions, _parts.Meter, _nodeStatus.SetGracePeriod);
     }
 
     private StreamSettings CreateStreamSettings(AgentOptions options) => new()

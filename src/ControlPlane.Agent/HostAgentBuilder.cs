@@ -3,6 +3,7 @@ using System.Net;
 using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
@@ -14,7 +15,9 @@ using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
+using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -25,133 +28,114 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;
 
-/// <summary>Builds the parts of an agent that runs pods on this host. Use an instance only once.</summary>
-internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor tasks)
+/// <summary>Builds and registers the components of an agent that runs pods on this host. Use it only once.</summary>
+/// <remarks>
+/// There are three layers: what pods need, what runs pods, and the features that act on running pods. They start in
+/// this order and stop in reverse, so mounts, networks and log files outlive the pods that use them.
+/// </remarks>
+/// <param name="name">The node's name.</param>
+/// <param name="address">The node's IP address.</param>
+internal sealed class HostAgentBuilder(
+    AgentOptions options, AgentComponents components, TaskSupervisor tasks, string name, string address)
 {
-    private readonly KnownServers _servers = new(options.Servers, options.DataDirectory, options.OnServersKnown);
-    private readonly KubeletDirectory _kubelet = KubeletDirectory.Acquire(
-        options.DataDirectory, options.KubeletDirectory,
-        Environment.IsPrivilegedProcess && !Rootless.IsActive ? KubeletDirectory.Standard : null);
+    private readonly IResourceClient _client = options.Client;
+    private readonly string _data = Path.GetFullPath(options.DataDirectory);
+    private readonly TimeProvider _time = options.Time;
+    private readonly ILogger _logger = options.Logger;
 
-    private LogDirectory? _logs;
-    private ApiRelay? _relay;
-    private DateTimeOffset? _registeredAt;
-
-    public AgentParts Build(DeadlineQueue deadlines, string name, string address)
+    public AgentParts Build(DeadlineQueue deadlines)
     {
-        var client = options.Client;
-        var data = options.DataDirectory;
-        var time = options.Time;
-        var logger = options.Logger;
-        var node = CreateIdentity(name, address);
-        var journal = new PodEventRecorder(client, time, name, logger);
-        var network = new HostNetworking(data, IPAddress.Parse(address), name, journal, time, logger);
-        var sources = CreateSourceReader(journal);
-        var volumes = new ExternalVolumes(Path.GetFullPath(data), new(client, name, time),
-            new(_kubelet, sources, journal, options.UsageInterval * 3, time, logger), tasks);
-        if (_kubelet.FallbackReason is { } reason)
+        var identity = CreateIdentity();
+        var host = AddHostServices(identity);
+        var runtime = components.Add(CreateRuntime(host));
+        var node = identity with
         {
-            logger.LogWarning("using {Root} for node plug-ins instead of {Standard}: {Reason}; set --kubelet-dir to "
-                + "choose, and --log-dir for log shippers", _kubelet.Root, KubeletDirectory.Standard, reason);
-        }
-
-        _logs = LogDirectory.Open(Path.GetFullPath(data), options.LogDirectory,
-            _kubelet.Root == KubeletDirectory.Standard ? LogDirectory.Standard : LogDirectory.Disabled, logger);
-        var exporter = _logs is null ? null : new LogExporter(_logs, tasks, time);
-        var devices = new DeviceInventory(data, tasks, time);
-        var registrar = new DeviceRegistrar(_kubelet.DevicePlugins, devices, client, name, journal, time);
-        List<IPluginHandler> plugins = [volumes.Drivers, devices];
-        NodeInterface[] interfaces =
-        [
-            NodeInterface.Csi(_kubelet.Root),
-            NodeInterface.Devices(_kubelet.Root) with { MissingFeature = () => registrar.MissingFeature },
-            NodeInterface.Logs(_logs?.Root),
-        ];
-        var dependencies = new ContainerDependencies(Path.GetFullPath(data), sources, interfaces, journal, volumes)
-        {
-            Devices = new(Path.GetFullPath(data), devices, time),
-            HasDeviceCgroup = options.Runtime == AgentRuntime.Oci,
+            ReclaimObstacle = runtime.ReclaimObstacle,
+            ReclaimProbedAt = _time.GetUtcNow(),
+            AddDevices = host.Devices.AddTo,
+            VolumesInUse = () => host.Volumes.InUse,
         };
-        var runtime = CreateRuntime(node, network, sources, dependencies, journal);
-        node = node with { ReclaimObstacle = runtime.ReclaimObstacle, ReclaimProbedAt = time.GetUtcNow() };
-        node = node with { AddDevices = devices.AddTo, VolumesInUse = () => volumes.InUse };
-        var status = AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]);
-        status.HasMounts = volumes.HasMounts;
-        var probes = new ProbeRunner(new ProcessProber(runtime.Access, time, journal), time);
-        var admitter = new PodAdmitter(client, name, runtime.ReclaimObstacle) { IsDeviceResource = devices.Manages };
-        var runner = new PodRunner(runtime, status, journal, deadlines, time, logger, probes, admitter)
+        var runner = AddPodRunner(host, runtime, node, deadlines);
+        var meter = components.Add(new ProcessMeter(runner, runtime, name, tasks, _time));
+        AddFeatures(host, runtime, runner, meter);
+        return new([node], runtime, runner, host.Journal, meter, host.Servers)
         {
-            LogExporter = exporter,
-            SharedVolumes = volumes,
-        };
-        var recovered = new RecoveredPods(runner, name, sources.CachedVolume, time, logger);
-        var meter = new ProcessMeter(runner, runtime, name, time);
-        var recorder = new UsageRecorder(meter.History, runner, runtime, name, data, time, logger);
-        var reclaim = new ReclaimManager(runner, runtime, meter.History, AllocatableOf(node), options.UsageInterval,
-            options.FreeMinBytes.Memory, time, logger);
-        var reporter = new RevocableReporter(client, name, time, logger);
-        var collector = CreateImageCollector();
-        List<IAsyncDisposable> owned = [reporter, recorder, meter, runner, probes, status, journal, runtime];
-        if (exporter is not null) owned.Add(exporter);
-        if (client is HttpResourceClient { Connection: var connection })
-        {
-            owned.Add(_relay = new(data, () => _servers.All.Prepend(connection.CurrentServer), time, logger));
-        }
-
-        return new([node], runtime, runner, journal, meter, _servers, [.. owned])
-        {
-            Volumes = new(data),
-            Network = new(client, network, time, options.Random, logger),
-            ExternalVolumes = volumes,
-            Recovered = recovered,
-            Pressure = () => NodePressure.Of(data) with { Limitations = runtime.Limitations },
-            OnNodeChanged = latest =>
-            {
-                _registeredAt = latest.Metadata.CreationTimestamp;
-                network.OnNodeChanged(latest);
-                volumes.OnNodeChanged(latest);
-                admitter.OnNodeChanged(latest);
-                reporter.OnNodeChanged(latest);
-            },
-            Serve = () =>
-            {
-                registrar.Start(tasks);
-                new PluginWatcher(_kubelet.PluginsRegistry, plugins, journal, tasks, time).Start();
-            },
-            Release = () =>
-            {
-                exporter?.ClearsOnDispose = true;
-                _kubelet.Release();
-            },
-            Start = () =>
-            {
-                _relay?.Resume();
-                volumes.Start(runner);
-                recovered.Recover(runtime.PersistedPods());
-                tasks.Run("pod-recovery", stopping => recovered.RunAsync(options.ConfirmationTimeout, stopping));
-                tasks.Every("image-gc", ImageCollector.Interval, collector.Collect);
-                exporter?.Start();
-                recorder.Load();
-                tasks.Every("usage-history", options.UsageInterval, recorder.Sample);
-                if (runtime.ReclaimObstacle is null) tasks.Run("reclaim", reclaim.RunAsync);
-                tasks.Run("revocable-capacity",
-                    stopping => reporter.RunAsync(() => (reclaim.NextEviction, reclaim.Offer), stopping));
-                new EvictionManager(runner, meter, data, options.FreeMinBytes, tasks, logger).Start();
-                new StorageLimitMonitor(runner, runtime, Path.GetFullPath(data), time, tasks).Start();
-                var refresher = new VolumeRefresher(
-                    () => runner.Actors, Path.GetFullPath(data), sources, () => GetHostInfo(node), journal, time);
-                tasks.Run("volume-refresh", stopping => refresher.RunAsync(client, stopping));
-            },
+            Volumes = new VolumeDirectories(_data),
+            ExternalVolumes = host.Volumes,
+            Pressure = () => NodePressure.Of(_data) with { Limitations = runtime.Limitations },
         };
     }
 
-    private static Dictionary<string, Quantity> AllocatableOf(NodeIdentity node) =>
-        node.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
+    private HostServices AddHostServices(NodeIdentity identity)
+    {
+        // Torn down last, because it can be given up only once nothing is mounted in it.
+        var kubelet = components.Add(AcquireKubeletDirectory());
+        var servers = components.Add(new KnownServers(options.Servers, _data, options.OnServersKnown));
 
-    private NodeIdentity CreateIdentity(string name, string address)
+        // After the servers, whose cache it needs for its first client.
+        var relay = AddApiRelay(servers);
+        var info = components.Add(new HostInfoSource(options, identity, servers, relay));
+        var journal = components.Add(new PodEventRecorder(_client, _time, name, _logger));
+        var sources = CreateSourceReader(journal);
+
+        var network = components.Add(
+            new HostNetworking(_data, IPAddress.Parse(address), name, journal, _time, _logger));
+        components.Add(new NetworkController(_client, network, tasks, _time, options.Random, _logger));
+
+        var defaultLogs = kubelet.Root == KubeletDirectory.Standard ? LogDirectory.Standard : LogDirectory.Disabled;
+        var logs = LogDirectory.Open(_data, options.LogDirectory, defaultLogs, _logger);
+        var exporter = logs is null ? null : components.Add(new LogExporter(logs, tasks, _time));
+
+        var storage = new StorageApi(_client, name, _time);
+        var context = new VolumeContext(kubelet, sources, journal, options.UsageInterval * 3, _time, _logger);
+        var volumes = components.Add(new ExternalVolumes(_data, storage, context, tasks));
+
+        var devices = new DeviceInventory(_data, tasks, _time);
+        var registrar = components.Add(
+            new DeviceRegistrar(kubelet.DevicePlugins, devices, _client, name, journal, tasks, _time));
+        components.Add(new PluginWatcher(kubelet.PluginsRegistry, [volumes.Drivers, devices], journal, tasks, _time));
+        return new(kubelet, servers, info, journal, sources, network, logs, exporter, volumes, devices, registrar);
+    }
+
+    private PodRunner AddPodRunner(HostServices host, IHostRuntime runtime, NodeIdentity node, DeadlineQueue deadlines)
+    {
+        var status = components.Add(AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]));
+        status.HasMounts = host.Volumes.HasMounts;
+        var probes = components.Add(new ProbeRunner(new ProcessProber(runtime.Access, _time, host.Journal), _time));
+        var admitter = components.Add(
+            new PodAdmitter(_client, name, runtime.ReclaimObstacle) { IsDeviceResource = host.Devices.Manages });
+        var runner = new PodRunner(runtime, status, host.Journal, deadlines, _time, _logger, probes, admitter)
+        {
+            LogExporter = host.LogExporter,
+            SharedVolumes = host.Volumes,
+        };
+        host.Volumes.Pods = runner;
+        components.Add(runner);
+        components.Add(new RecoveredPods(
+            runner, runtime, name, host.Sources.CachedVolume, options.ConfirmationTimeout, tasks, _time, _logger));
+        return runner;
+    }
+
+    private void AddFeatures(HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter)
+    {
+        components.Add(CreateImageCollector());
+        components.Add(new UsageRecorder(
+            meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger));
+
+        // After the recorder, which loads the history that the first forecast reads.
+        var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, host.Info.Allocatable(),
+            options.UsageInterval, options.FreeMinBytes.Memory, tasks, _time, _logger));
+        components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
+        components.Add(new EvictionManager(runner, meter, _data, options.FreeMinBytes, tasks, _logger));
+        components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks));
+        components.Add(
+            new VolumeRefresher(runner, _client, _data, host.Sources, host.Info.Read, host.Journal, tasks, _time));
+    }
+
+    private NodeIdentity CreateIdentity()
     {
         var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
-        var capacity = options.Capacity ?? HostInspector.Capacity(options.DataDirectory);
+        var capacity = options.Capacity ?? HostInspector.Capacity(_data);
         if (options.MemoryCapacityBytes is { } bytes)
         {
             capacity = new(capacity.Resources.SetItem("memory", Quantity.FromBytes(bytes).ToString()));
@@ -163,95 +147,122 @@ internal sealed class HostAgentBuilder(AgentOptions options, TaskSupervisor task
         };
     }
 
+    private KubeletDirectory AcquireKubeletDirectory()
+    {
+        var preferred = Environment.IsPrivilegedProcess && !Rootless.IsActive ? KubeletDirectory.Standard : null;
+        var kubelet = KubeletDirectory.Acquire(_data, options.KubeletDirectory, preferred);
+        if (kubelet.FallbackReason is { } reason)
+        {
+            _logger.LogWarning("using {Root} for node plug-ins instead of {Standard}: {Reason}; set --kubelet-dir to "
+                + "choose, and --log-dir for log shippers", kubelet.Root, KubeletDirectory.Standard, reason);
+        }
+
+        return kubelet;
+    }
+
+    private ApiRelay? AddApiRelay(KnownServers servers)
+    {
+        if (_client is not HttpResourceClient { Connection: var connection }) return null;
+        return components.Add(new ApiRelay(_data, () => servers.All.Prepend(connection.CurrentServer), _time, _logger));
+    }
+
     private CachingSourceReader CreateSourceReader(IPodEventRecorder journal)
     {
-        string CacheOf(Pod pod) => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources");
-        bool HasRun(Pod pod) => new PodDirectory(options.DataDirectory, pod.Metadata.Uid).HasRun();
-        return new(new ApiSourceReader(options.Client), CacheOf, options.Time)
+        string CacheOf(Pod pod) => Path.Combine(PodDirectory.Root(_data), pod.Metadata.Uid, "sources");
+        bool HasRun(Pod pod) => new PodDirectory(_data, pod.Metadata.Uid).HasRun();
+        return new(new ApiSourceReader(_client), CacheOf, _time)
         {
-            Tokens = options.Client is HttpResourceClient http
-                ? new(http.Connection, CacheOf, HasRun, journal, options.Time) : null,
+            Tokens = _client is HttpResourceClient http
+                ? new PodTokens(http.Connection, CacheOf, HasRun, journal, _time) : null,
         };
     }
 
-    private IHostRuntime CreateRuntime(
-        NodeIdentity node, HostNetworking network, ISourceReader sources, ContainerDependencies dependencies,
-        IPodEventRecorder journal) =>
-        options.Runtime == AgentRuntime.Oci
-            ? new OciRuntime(
-                options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(node), sources, dependencies,
-                journal, tasks, network, options.Time, options.LogSizeMaxBytes, CreateRegistryInvoker())
-            : new ProcessRuntime(
-                options.DataDirectory, HiddenDirectories(), () => GetHostInfo(node),
-                dependencies, tasks, options.Time, options.LogSizeMaxBytes, CreateImageContainers(sources, journal),
-                network);
-
-    private List<string> HiddenDirectories()
+    private IHostRuntime CreateRuntime(HostServices host)
     {
-        List<string> hidden = [.. options.HiddenDirectories, _kubelet.Root];
-        if (_logs is not null) hidden.AddRange([_logs.Pods, _logs.Containers]);
+        var dependencies = CreateDependencies(host);
+        if (options.Runtime == AgentRuntime.Oci)
+        {
+            return new OciRuntime(options.ContainerdSocket, _data, host.Info.Read, host.Sources, dependencies,
+                host.Journal, tasks, host.Network, _time, options.LogSizeMaxBytes, CreateRegistryInvoker());
+        }
+
+        return new ProcessRuntime(_data, HiddenDirectories(host), host.Info.Read, dependencies, tasks, _time,
+            options.LogSizeMaxBytes, CreateImageContainers(host), host.Network);
+    }
+
+    private ContainerDependencies CreateDependencies(HostServices host)
+    {
+        NodeInterface[] interfaces =
+        [
+            NodeInterface.Csi(host.Kubelet.Root),
+            NodeInterface.Devices(host.Kubelet.Root) with { MissingFeature = () => host.Registrar.MissingFeature },
+            NodeInterface.Logs(host.Logs?.Root),
+        ];
+        return new(_data, host.Sources, interfaces, host.Journal, host.Volumes)
+        {
+            Devices = new DeviceAllocator(_data, host.Devices, _time),
+            HasDeviceCgroup = options.Runtime == AgentRuntime.Oci,
+        };
+    }
+
+    private List<string> HiddenDirectories(HostServices host)
+    {
+        List<string> hidden = [.. options.HiddenDirectories, host.Kubelet.Root];
+        if (host.Logs is { } logs) hidden.AddRange([logs.Pods, logs.Containers]);
 
         // The standard paths may belong to another agent on this host. Only root can read them.
-        var standard = new LogDirectory(options.DataDirectory, LogDirectory.Standard);
+        var standard = new LogDirectory(_data, LogDirectory.Standard);
         if (!Rootless.IsActive) hidden.AddRange([KubeletDirectory.Standard, standard.Pods, standard.Containers]);
         return hidden;
     }
 
-    private HostInfo GetHostInfo(NodeIdentity node)
-    {
-        var server = options.Client is HttpResourceClient http
-            ? http.Connection.CurrentServer : _servers.All.FirstOrDefault();
-
-        // The margins allow for clock skew between servers, and between them and this host.
-        var installedAt = new DateTimeOffset(File.GetLastWriteTimeUtc(AgentId.PathIn(options.DataDirectory)));
-        return new(node.Name, node.Address, server?.Host, server?.Port, AllocatableOf(node))
-        {
-            OpenApiRelay = _relay is not null && server?.Scheme == Uri.UriSchemeHttps ? _relay.Open : null,
-            HasApiEndpoints = _servers.All.Any(
-                known => known is { HostNameType: UriHostNameType.IPv4, Host: not "0.0.0.0" }),
-            InstalledAt = new[] { installedAt.AddMinutes(-5), _registeredAt?.AddSeconds(-5) }.Max(),
-        };
-    }
-
     private ImageCollector CreateImageCollector()
     {
-        var disk = new DriveInfo(Path.GetFullPath(options.DataDirectory));
-        return new(
-            new ImageStore(options.DataDirectory, options.Time), () =>
-                PodDirectory.LayerReferenceFiles(options.DataDirectory),
-            () => (double)disk.AvailableFreeSpace / disk.TotalSize, options.Logger);
+        var disk = new DriveInfo(_data);
+        return new(new ImageStore(_data, _time), () => PodDirectory.LayerReferenceFiles(_data),
+            () => (double)disk.AvailableFreeSpace / disk.TotalSize, tasks, _logger);
     }
 
-    private NativeContainers CreateImageContainers(ISourceReader sources, IPodEventRecorder journal)
+    private NativeContainers CreateImageContainers(HostServices host)
     {
-        var store = new ImageStore(options.DataDirectory, options.Time);
+        var store = new ImageStore(_data, _time);
         store.CleanUpStaging();
-        var http = CreateRegistryInvoker();
-        var puller = new ImagePuller(store, new(http, options.Registries, options.Time));
+        var registries = new RegistryClient(CreateRegistryInvoker(), options.Registries, _time);
+        var puller = new ImagePuller(store, registries);
         var use = options.Runtime switch
         {
             AgentRuntime.Images => ImageUse.Always,
             AgentRuntime.Auto => ImageUse.WherePossible,
             _ => ImageUse.Never,
         };
-        return new(new RuntimeChoice(use, new Lazy<string?>(ContainerSupport.UnsupportedReason)),
-            store, new PodImages(puller, sources, journal, options.Time), journal);
+        var choice = new RuntimeChoice(use, new Lazy<string?>(ContainerSupport.UnsupportedReason));
+        var images = new PodImages(puller, host.Sources, host.Journal, _time);
+        return new NativeContainers(choice, store, images, host.Journal);
     }
 
     private HttpMessageInvoker CreateRegistryInvoker() =>
-        new(options.Client is HttpResourceClient http
+        new(_client is HttpResourceClient http
             ? new ClusterRegistryHandler(http.Connection)
             : RegistryClient.CreateHandler());
 
     private ImmutableDictionary<string, string> CreateLabels()
     {
-        var runtime = options.Runtime == AgentRuntime.Oci ? "oci"
-            : options.Runtime is AgentRuntime.Auto or AgentRuntime.Images
-                && ContainerSupport.UnsupportedReason() is null ? "images"
-            : "process";
+        var runtime = options.Runtime switch
+        {
+            AgentRuntime.Oci => "oci",
+            AgentRuntime.Auto or AgentRuntime.Images when ContainerSupport.UnsupportedReason() is null => "images",
+            _ => "process",
+        };
 
         // Set the rootless label even if false: labels that the agent omits are not removed from the node.
         return options.Labels.SetItem(RuntimeLabels.Runtime, runtime)
             .SetItem(RuntimeLabels.Rootless, Rootless.IsActive ? "true" : "false");
     }
+
+    /// <summary>The parts of the first layer that later ones use.</summary>
+    /// <param name="Logs">Null, like <paramref name="LogExporter"/>, if logs are not exported.</param>
+    private sealed record HostServices(
+        KubeletDirectory Kubelet, KnownServers Servers, HostInfoSource Info, PodEventRecorder Journal,
+        CachingSourceReader Sources, HostNetworking Network, LogDirectory? Logs, LogExporter? LogExporter,
+        ExternalVolumes Volumes, DeviceInventory Devices, DeviceRegistrar Registrar);
 }

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
@@ -20,7 +21,7 @@ namespace ControlPlane.Agent.Devices;
 /// <summary>Serves <c>kubelet.sock</c>, where device plug-ins register, and reports their resources.</summary>
 internal sealed class DeviceRegistrar(
     string directory, DeviceInventory inventory, IResourceClient client, string node, IPodEventRecorder events,
-    TimeProvider time) : Registration.RegistrationBase
+    TaskSupervisor tasks, TimeProvider time) : Registration.RegistrationBase, IAgentComponent
 {
     private static readonly TimeSpan FeatureInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
@@ -32,10 +33,11 @@ internal sealed class DeviceRegistrar(
 
     public string? MissingFeature => _isDisabled ? ClusterFeature.DevicePlugins.Name : null;
 
-    public void Start(TaskSupervisor tasks)
+    public Task ServeAsync(CancellationToken stopping)
     {
-        tasks.Run("device-registration", ServeAsync);
+        tasks.Run("device-registration", ListenAsync);
         tasks.Every("device-status", ReportInterval, ReportAsync);
+        return Task.CompletedTask;
     }
 
     public override async Task<DeviceEmpty> Register(DeviceRegistration request, ServerCallContext context)
@@ -59,7 +61,7 @@ internal sealed class DeviceRegistrar(
         }
     }
 
-    private async Task ServeAsync(CancellationToken stopping)
+    private async Task ListenAsync(CancellationToken stopping)
     {
         while (_isDisabled = !await IsEnabledAsync(stopping)) await Task.Delay(FeatureInterval, time, stopping);
         inventory.IsEnabled = true;

@@ -1,3 +1,5 @@
+using ControlPlane.Agent.Lifecycle;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Images;
@@ -9,13 +11,16 @@ namespace ControlPlane.Agent.Images;
 /// <param name="referenceFiles">See <see cref="ImageStore.TryUse"/>.</param>
 /// <param name="freeFraction">Returns the free fraction of the image file system, from 0 to 1.</param>
 internal sealed class ImageCollector(
-    ImageStore store, Func<IEnumerable<string>> referenceFiles, Func<double> freeFraction, ILogger logger)
+    ImageStore store, Func<IEnumerable<string>> referenceFiles, Func<double> freeFraction, TaskSupervisor tasks,
+    ILogger logger) : IAgentComponent
 {
     // The kubelet's defaults. DiskPressure is reported later, at 10% free.
     private const double FreeMin = 0.15;
     private const double FreeTarget = 0.20;
 
-    public static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
+
+    public void Start() => tasks.Every("image-gc", Interval, Collect);
 
     /// <summary>Runs one garbage collection pass.</summary>
     public void Collect()

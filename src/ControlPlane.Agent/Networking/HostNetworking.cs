@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
@@ -23,7 +24,7 @@ namespace ControlPlane.Agent.Networking;
 /// <param name="name">The node name.</param>
 internal sealed class HostNetworking(
     string data, IPAddress nodeAddress, string name, IPodEventRecorder journal, TimeProvider time, ILogger logger)
-    : IAsyncDisposable
+    : IAgentComponent, IAsyncDisposable
 {
     private const string Forwarding = "/proc/sys/net/ipv4/ip_forward";
 

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
@@ -17,7 +18,8 @@ namespace ControlPlane.Agent.Networking;
 /// pod uses cluster networking, so an agent without such pods leaves the host untouched.
 /// </summary>
 internal sealed class NetworkController(
-    IResourceClient client, HostNetworking network, TimeProvider time, Random random, ILogger logger)
+    IResourceClient client, HostNetworking network, TaskSupervisor tasks, TimeProvider time, Random random,
+    ILogger logger) : IAgentComponent
 {
     // Debounces updates, since a rollout changes a Service's endpoints one by one.
     private static readonly TimeSpan DebounceInterval = TimeSpan.FromMilliseconds(50);
@@ -32,9 +34,15 @@ internal sealed class NetworkController(
     // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
 
-    /// <summary>Reads the cluster's address ranges. Call before starting pods received from the API.</summary>
+    /// <summary>Reads the cluster's address ranges, which new pods need, and then starts the sync loops.</summary>
+    public async Task ServeAsync(CancellationToken stopping)
+    {
+        await ReadRangesAsync(stopping);
+        StartLoops();
+    }
+
     /// <returns>False if the request failed, in which case the last known ranges stay in effect.</returns>
-    public async Task<bool> ReadRangesAsync(CancellationToken cancellationToken)
+    private async Task<bool> ReadRangesAsync(CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(RangesTimeout, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
@@ -62,8 +70,8 @@ internal sealed class NetworkController(
         }
     }
 
-    /// <summary>Starts the sync loops. When they stop, rules and routes stay for the pods that keep running.</summary>
-    public void Start(TaskSupervisor tasks)
+    // When the loops stop, rules and routes stay for the pods that keep running.
+    private void StartLoops()
     {
         var events = new EventRecorder(client, time, logger, network.NodeName);
         NetworkWarnings WarningsOf(string component) => new(events, component, network.NodeName);

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -19,7 +20,7 @@ namespace ControlPlane.Agent.Nodes;
 /// Registers nodes, renews their Leases and reports their status. A fixed pool of workers serves any number of nodes,
 /// and renewals are spread evenly over the interval.
 /// </summary>
-internal sealed class NodeStatusUpdater : IAsyncDisposable
+internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 {
     public const string LeaseNamespace = "kube-node-lease";
 

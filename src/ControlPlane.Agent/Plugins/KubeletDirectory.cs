@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Platform;
 
@@ -7,7 +8,7 @@ namespace ControlPlane.Agent.Plugins;
 /// The directory that an agent shares with node plug-ins. It has the kubelet's layout, which charts name. A file in it
 /// names the data directory of its one owner, since the owner's pods and mounts outlive its process.
 /// </summary>
-internal sealed class KubeletDirectory
+internal sealed class KubeletDirectory : IAgentComponent
 {
     public const string Standard = "/var/lib/kubelet";
 
@@ -129,6 +130,12 @@ internal sealed class KubeletDirectory
         if (File.Exists(SelfMountFile)) _ = Native.Unmount(Root, Native.UnmountDetach);
         File.Delete(SelfMountFile);
         File.Delete(OwnerFile);
+    }
+
+    public Task TearDownAsync(CancellationToken cancellationToken)
+    {
+        Release();
+        return Task.CompletedTask;
     }
 
     private static string? Read(string file) =>

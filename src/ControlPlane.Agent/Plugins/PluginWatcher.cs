@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Platform;
@@ -27,7 +28,7 @@ internal interface IPluginHandler
 /// </summary>
 internal sealed class PluginWatcher(
     string directory, IReadOnlyList<IPluginHandler> handlers, IPodEventRecorder events, TaskSupervisor tasks,
-    TimeProvider time)
+    TimeProvider time) : IAgentComponent
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromMinutes(2);
@@ -41,7 +42,11 @@ internal sealed class PluginWatcher(
     // The time distinguishes a socket from the one that a restarted plug-in creates at the same path.
     private readonly Dictionary<(string Path, DateTime CreatedAt), CancellationTokenSource> _sockets = [];
 
-    public void Start() => tasks.Every("plugin-watcher", PollInterval, Scan);
+    public Task ServeAsync(CancellationToken stopping)
+    {
+        tasks.Every("plugin-watcher", PollInterval, Scan);
+        return Task.CompletedTask;
+    }
 
     /// <summary>Runs one round. Not thread-safe.</summary>
     public void Scan()
@@ -57,11 +62,11 @@ internal sealed class PluginWatcher(
         foreach (var socket in found.Where(socket => !_sockets.ContainsKey(socket)))
         {
             var removed = (_sockets[socket] = new()).Token;
-            tasks.Run("plugin-registration", stopping => ServeAsync(socket.Path, removed, stopping));
+            tasks.Run("plugin-registration", stopping => RegisterAsync(socket.Path, removed, stopping));
         }
     }
 
-    private async Task ServeAsync(string socket, CancellationToken removed, CancellationToken stopping)
+    private async Task RegisterAsync(string socket, CancellationToken removed, CancellationToken stopping)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(removed, stopping);
         using var timeout = new CancellationTokenSource(HandshakeTimeout, time);

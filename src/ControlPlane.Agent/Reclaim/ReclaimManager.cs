@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
@@ -6,6 +7,7 @@ using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Reclaim;
@@ -17,8 +19,8 @@ namespace ControlPlane.Agent.Reclaim;
 /// <param name="interval">The sampling interval of the history.</param>
 /// <param name="freeMinBytes">The available memory below which regular pods are evicted.</param>
 internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, UsageHistoryStore history,
-    IReadOnlyDictionary<string, Quantity> allocatable, TimeSpan interval, long freeMinBytes, TimeProvider time,
-    ILogger logger)
+    IReadOnlyDictionary<string, Quantity> allocatable, TimeSpan interval, long freeMinBytes, TaskSupervisor tasks,
+    TimeProvider time, ILogger logger) : IAgentComponent
 {
     private static readonly TimeSpan PressureInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
@@ -35,15 +37,25 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     private int _starvedRounds;
     private bool _hasLent;
 
-    /// <summary>What the node can lend now, or null. Thread-safe.</summary>
-    public RevocableCapacity? Offer => _offer;
-
-    /// <summary>Completes when an eviction has withdrawn the offer. Read it before <see cref="Offer"/>.</summary>
-    public Task NextEviction => Volatile.Read(ref _eviction).Task;
-
     private IEnumerable<PodActor> Live => runner.Actors.Where(actor => actor.State is { IsOver: false });
 
-    public async Task RunAsync(CancellationToken cancellationToken)
+    public void Start()
+    {
+        if (runtime.ReclaimObstacle is null) tasks.Run("reclaim", RunAsync);
+    }
+
+    /// <summary>
+    /// Returns what the node can lend now, or null, and a task that completes when an eviction withdraws that offer.
+    /// Thread-safe.
+    /// </summary>
+    public (Task NextEviction, RevocableCapacity? Offer) ReadOffer()
+    {
+        // Read the task first, so that an eviction between the two reads is not missed.
+        var nextEviction = Volatile.Read(ref _eviction).Task;
+        return (nextEviction, _offer);
+    }
+
+    private async Task RunAsync(CancellationToken cancellationToken)
     {
         var forecastAt = time.GetTimestamp();
         List<PodActor> borrowers = [];

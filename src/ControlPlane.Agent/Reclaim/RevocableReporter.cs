@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -6,6 +7,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
 using ControlPlane.Client.Informers;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Reclaim;
@@ -14,8 +16,10 @@ namespace ControlPlane.Agent.Reclaim;
 /// Writes the node's <see cref="RevocableCapacity"/>. Each write is a Raft entry, so small changes wait for the
 /// refresh, and a node that offers nothing writes nothing.
 /// </summary>
-internal sealed class RevocableReporter(IResourceClient client, string nodeName, TimeProvider time, ILogger logger)
-    : IAsyncDisposable
+/// <param name="read">See <see cref="ReclaimManager.ReadOffer"/>.</param>
+internal sealed class RevocableReporter(
+    IResourceClient client, string nodeName, Func<(Task NextEviction, RevocableCapacity? Offer)> read,
+    TaskSupervisor tasks, TimeProvider time, ILogger logger) : IAgentComponent, IAsyncDisposable
 {
     // Smaller changes are noise, however little is offered.
     private const long CpuStepMilli = 50, MemoryStepBytes = 32 << 20;
@@ -28,6 +32,8 @@ internal sealed class RevocableReporter(IResourceClient client, string nodeName,
     private volatile Node? _node;
     private RevocableCapacity? _reported;
     private long _reportedAt;
+
+    public void Start() => tasks.Run("revocable-capacity", RunAsync);
 
     /// <summary>Updates the cached Node. Nothing is written before the first call, when the node is ours.</summary>
     public void OnNodeChanged(Node node) => _node = node;
@@ -42,8 +48,7 @@ internal sealed class RevocableReporter(IResourceClient client, string nodeName,
     }
 
     /// <summary>Reports periodically, and at once after an eviction, before its replacement is scheduled.</summary>
-    public async Task RunAsync(
-        Func<(Task NextEviction, RevocableCapacity? Offer)> read, CancellationToken cancellationToken)
+    private async Task RunAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
         {

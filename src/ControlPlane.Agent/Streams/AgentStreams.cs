@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net.WebSockets;
 using System.Threading.Channels;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
@@ -15,7 +16,7 @@ namespace ControlPlane.Agent.Streams;
 /// Keeps one stream open on the API connection, or one to every server while they cannot relay (ADR 4). The servers
 /// come from Endpoints <c>default/kubernetes</c>, or from the configuration while that lists none.
 /// </summary>
-internal sealed class AgentStreams : IAsyncDisposable
+internal sealed class AgentStreams : IAgentComponent, IAsyncDisposable
 {
     private readonly StreamSettings _settings;
     private readonly IReadOnlyList<string> _nodes;
@@ -43,10 +44,11 @@ internal sealed class AgentStreams : IAsyncDisposable
         _tasks = new(settings.Logger, settings.Time);
     }
 
-    public void Start()
+    public Task ServeAsync(CancellationToken stopping)
     {
         _tasks.Run("agent-streams", ConnectLoopAsync);
         _tasks.Run("server-discovery", DiscoveryLoopAsync);
+        return Task.CompletedTask;
     }
 
     public ValueTask DisposeAsync() => _tasks.DisposeAsync();

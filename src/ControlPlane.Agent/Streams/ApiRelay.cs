@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods.Environments;
 using Microsoft.Extensions.Logging;
@@ -12,7 +13,7 @@ namespace ControlPlane.Agent.Streams;
 /// Gives pods on the host's network one address for the API: a loopback port whose TLS connections are passed through
 /// to a server that responds. Every server's certificate names 127.0.0.1 (ADR 120). Thread-safe.
 /// </summary>
-internal sealed class ApiRelay : IAsyncDisposable
+internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
 {
     // Each client costs two descriptors. Further clients are rejected.
     private const int ClientsMax = 4096;
@@ -49,7 +50,7 @@ internal sealed class ApiRelay : IAsyncDisposable
     }
 
     /// <summary>Listens if an earlier agent did, whose pods may still be running.</summary>
-    public void Resume()
+    public void Start()
     {
         if (File.Exists(_portFile)) Open();
     }

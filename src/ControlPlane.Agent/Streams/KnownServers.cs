@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Documents;
 
@@ -11,6 +12,7 @@ namespace ControlPlane.Agent.Streams;
 /// </summary>
 /// <param name="data">The agent's data directory, or null for no cache.</param>
 internal sealed class KnownServers(ImmutableArray<Uri> configured, string? data, Action<ImmutableArray<Uri>> onKnown)
+    : IAgentComponent
 {
     private volatile ImmutableList<Uri> _all = [.. configured];
 
@@ -20,7 +22,7 @@ internal sealed class KnownServers(ImmutableArray<Uri> configured, string? data,
     private string? CachePath => data is null ? null : Path.Combine(data, "servers.json");
 
     /// <summary>Loads the cache, unless the configured servers have changed, as they do after a restore.</summary>
-    public void Load()
+    public void Start()
     {
         if (CachePath is null) return;
         var cached = CacheFile.Read(CachePath, json => json.Text("configured") == string.Join(',', configured)

@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
@@ -14,7 +15,7 @@ namespace ControlPlane.Agent.Usage;
 /// <param name="data">The agent's data directory.</param>
 /// <param name="freeMinBytes">The eviction thresholds.</param>
 internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, string data,
-    (long Memory, long Disk) freeMinBytes, TaskSupervisor tasks, ILogger logger)
+    (long Memory, long Disk) freeMinBytes, TaskSupervisor tasks, ILogger logger) : IAgentComponent
 {
     private const string TaskName = "eviction";
 

@@ -1,11 +1,13 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Usage;
 
 /// <summary>Measures the usage of this host and its containers, each of which is a separate session.</summary>
-internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
+internal sealed class ProcessMeter : IUsageMeter, IAgentComponent
 {
     // The same interval as in Kubernetes. A measurement window spans one to two intervals.
     private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(15);
@@ -14,22 +16,24 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     private readonly IHostRuntime _runtime;
     private readonly string _node;
     private readonly TimeProvider _time;
-    private readonly ITimer _timer;
+    private readonly TaskSupervisor _tasks;
     private volatile Samples _samples;
 
-    public ProcessMeter(PodRunner runner, IHostRuntime runtime, string node, TimeProvider time)
+    public ProcessMeter(PodRunner runner, IHostRuntime runtime, string node, TaskSupervisor tasks, TimeProvider time)
     {
+        _tasks = tasks;
         _runner = runner;
         _runtime = runtime;
         _node = node;
         _time = time;
         var first = HostSample.Read();
         _samples = new(first, first);
-        _timer = time.CreateTimer(
-            _ => _samples = new(_samples.Newer, HostSample.Read()), null, SampleInterval, SampleInterval);
     }
 
     public UsageHistoryStore History { get; } = new();
+
+    public void Start() =>
+        _tasks.Every("usage-sample", SampleInterval, () => _samples = new(_samples.Newer, HostSample.Read()));
 
     public IReadOnlyList<UsageSeries> ReadHistory(UsageHistoryQuery query) =>
         History.Read(query, _time.GetUtcNow().ToUnixTimeSeconds());
@@ -58,8 +62,6 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
         var host = Average(now.Busy - before.Busy, now.At - before.At, now.MemoryBytes);
         return new([new(_node, host with { CpuSeconds = now.Busy.TotalSeconds })], pods);
     }
-
-    public ValueTask DisposeAsync() => _timer.DisposeAsync();
 
     /// <summary>Returns a session's usage between two samples, or since its start if it started in between.</summary>
     /// <param name="workingSetBytes">From its cgroup. Without it, shared pages count once for each process.</param>

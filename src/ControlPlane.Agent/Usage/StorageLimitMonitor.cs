@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
@@ -12,7 +13,7 @@ namespace ControlPlane.Agent.Usage;
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class StorageLimitMonitor(
-    PodRunner runner, IHostRuntime runtime, string data, TimeProvider time, TaskSupervisor tasks)
+    PodRunner runner, IHostRuntime runtime, string data, TimeProvider time, TaskSupervisor tasks) : IAgentComponent
 {
     private const string TaskName = "storage-limits";
     private const string Resource = "ephemeral-storage";

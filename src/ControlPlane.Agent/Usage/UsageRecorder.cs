@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -10,7 +11,8 @@ namespace ControlPlane.Agent.Usage;
 /// <summary>Samples the host and its containers into the history, and persists that. Not thread-safe.</summary>
 /// <param name="data">The agent's data directory.</param>
 internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner, IHostRuntime runtime, string node,
-    string data, TimeProvider time, ILogger logger) : IAsyncDisposable
+    string data, TimeSpan interval, TaskSupervisor tasks, TimeProvider time, ILogger logger)
+    : IAgentComponent, IAsyncDisposable
 {
     // The file is rewritten whole, so a large one is saved less often. A crash loses what came after the last save.
     private const int SavedBytesPerSecond = 1024, SaveSecondsMax = 600;
@@ -20,8 +22,14 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
     private HostSample? _before;
     private TimeSpan _saveAt;
 
+    public void Start()
+    {
+        Load();
+        tasks.Every("usage-history", interval, Sample);
+    }
+
     /// <summary>Loads the history of the previous agent.</summary>
-    public void Load()
+    private void Load()
     {
         try
         {
@@ -34,7 +42,7 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
     }
 
     /// <summary>Records the usage since the previous call.</summary>
-    public void Sample()
+    private void Sample()
     {
         var before = _before;
         var host = HostSample.Read();

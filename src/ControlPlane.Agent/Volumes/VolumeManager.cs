@@ -1,5 +1,6 @@
 using System.Text;
 using System.Threading.Channels;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
@@ -17,7 +18,7 @@ namespace ControlPlane.Agent.Volumes;
 /// was created. Deletes the directory of a deleted volume and records that too, which lets the control plane finish the
 /// deletion. Reports directories that have no volume.
 /// </summary>
-internal sealed class VolumeManager
+internal sealed class VolumeManager : IAgentComponent
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
 
@@ -31,6 +32,7 @@ internal sealed class VolumeManager
     private readonly IReadOnlySet<string> _nodes;
     private readonly VolumeDirectories? _directories;
     private readonly IPodEventRecorder _journal;
+    private readonly TaskSupervisor _tasks;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ListQuery _query;
@@ -44,8 +46,9 @@ internal sealed class VolumeManager
     /// <param name="directories">Null if the nodes are simulated.</param>
     public VolumeManager(
         IResourceClient client, IReadOnlySet<string> nodes, VolumeDirectories? directories, IPodEventRecorder journal,
-        TimeProvider time, Random random, ILogger logger)
+        TaskSupervisor tasks, TimeProvider time, Random random, ILogger logger)
     {
+        _tasks = tasks;
         _journal = journal;
         _time = time;
         _logger = logger;
@@ -57,10 +60,11 @@ internal sealed class VolumeManager
         _volumes.OnChange(_ => _changes.Writer.TryWrite(true));
     }
 
-    public void Start(TaskSupervisor tasks)
+    public Task ServeAsync(CancellationToken stopping)
     {
-        tasks.RunCritical("volume-informer", _volumes.RunAsync);
-        tasks.Run("volume-sync", RunAsync);
+        _tasks.RunCritical("volume-informer", _volumes.RunAsync);
+        _tasks.Run("volume-sync", RunAsync);
+        return Task.CompletedTask;
     }
 
     private async Task RunAsync(CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Pods;
@@ -35,12 +36,12 @@ internal sealed class OciRuntime : IHostRuntime
     private readonly CriRuns _runs;
     private readonly PodImages _images;
     private readonly ContainerDependencies _dependencies;
+    private readonly TaskSupervisor _tasks;
     private string? _pollError;
     private string? _sweepError;
 
     /// <param name="socket">The path of containerd's socket, or null for the default.</param>
     /// <param name="node">Called at every container start.</param>
-    /// <param name="network">Disposed by the runtime.</param>
     /// <param name="tasks">Runs the polling. Dispose it before the runtime.</param>
     public OciRuntime(string? socket, string data, Func<HostInfo> node, ISourceReader sources,
         ContainerDependencies dependencies, IPodEventRecorder journal, TaskSupervisor tasks,
@@ -57,12 +58,11 @@ internal sealed class OciRuntime : IHostRuntime
         _runs = new(_cri, _configs, new LogRotator(tasks, time, logSizeMaxBytes), time);
         _images = new(new ClusterRegistryRelay(_cri, registries), sources, journal, time);
         _dependencies = dependencies;
+        _tasks = tasks;
         Access = new CriContainerAccess(
             _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
         Directory.CreateDirectory(PodDirectory.Root(_data));
         PinnedPaths.CleanUp(_data);
-        Repeat(tasks, "containerd-poll", _runs.PollAsync, PollInterval, error => _pollError = error);
-        Repeat(tasks, "sandbox-gc", _sandboxes.SweepAsync, SweepInterval, error => _sweepError = error);
     }
 
     public string Scheme => "oci";
@@ -72,6 +72,12 @@ internal sealed class OciRuntime : IHostRuntime
     public string ReclaimObstacle => "containerd manages the cgroups; start the agent with --runtime images";
 
     public string Limitations => $"{_pollError ?? _sweepError} {_network.Warning}".Trim();
+
+    public void Start()
+    {
+        Repeat("containerd-poll", _runs.PollAsync, PollInterval, error => _pollError = error);
+        Repeat("sandbox-gc", _sandboxes.SweepAsync, SweepInterval, error => _sweepError = error);
+    }
 
     public async Task<PodInput> StartAsync(
         Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
@@ -188,10 +194,12 @@ internal sealed class OciRuntime : IHostRuntime
         DirectoryOf(pod).UnmountVolumes(pod);
     }
 
-    public void ReleaseAll()
+    /// <summary>Removes the networks of all pods, which have exited. The next agent recreates them.</summary>
+    public Task TearDownAsync(CancellationToken cancellationToken)
     {
         foreach (var pod in PersistedPods()) Release(pod);
         _network.Clear();
+        return Task.CompletedTask;
     }
 
     public void Remove(Pod pod)
@@ -207,7 +215,6 @@ internal sealed class OciRuntime : IHostRuntime
         using var limit = new CancellationTokenSource(LastSweepTimeout, _time);
         await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _images.DisposeAsync();
-        await _network.DisposeAsync();
         _cri.Dispose();
     }
 
@@ -249,8 +256,8 @@ internal sealed class OciRuntime : IHostRuntime
 
     /// <summary>Repeats without a backoff, because one failing container must not delay the others.</summary>
     /// <param name="onResult">Called after each round with the error message, or null on success.</param>
-    private void Repeat(TaskSupervisor tasks, string name, Func<CancellationToken, Task> work, TimeSpan interval,
-        Action<string?> onResult) => tasks.Run(name, async stopping =>
+    private void Repeat(string name, Func<CancellationToken, Task> work, TimeSpan interval,
+        Action<string?> onResult) => _tasks.Run(name, async stopping =>
     {
         while (true)
         {
@@ -258,7 +265,7 @@ internal sealed class OciRuntime : IHostRuntime
             await round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             stopping.ThrowIfCancellationRequested();
             var error = round.Exception?.InnerException;
-            if (error is not null) tasks.Report(name, error);
+            if (error is not null) _tasks.Report(name, error);
             onResult(error?.Message);
             await Task.Delay(interval, _time, stopping);
         }

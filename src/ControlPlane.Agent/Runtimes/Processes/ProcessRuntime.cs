@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
@@ -47,9 +48,7 @@ internal sealed class ProcessRuntime : IHostRuntime
     /// <param name="hidden">Other directories to hide from containers.</param>
     /// <param name="node">Called at every container start.</param>
     /// <param name="images">If null, all pods run as host processes. Disposed by the runtime.</param>
-    /// <param name="network">
-    /// Networking for containers. If null, they use the host's network. Disposed by the runtime.
-    /// </param>
+    /// <param name="network">Networking for containers. If null, they use the host's network.</param>
     /// <param name="tasks">Runs the polling. Dispose it before the runtime.</param>
     public ProcessRuntime(string data, IEnumerable<string> hidden, Func<HostInfo> node,
         ContainerDependencies dependencies, TaskSupervisor tasks, TimeProvider time, long logSizeMaxBytes,
@@ -68,7 +67,6 @@ internal sealed class ProcessRuntime : IHostRuntime
         _tasks = tasks;
         _logs = new(tasks, time, logSizeMaxBytes);
         Directory.CreateDirectory(PodDirectory.Root(_data));
-        tasks.Every(LogRotator.TaskName, LogPollInterval, _logs.PollAll);
     }
 
     public string Scheme => "process";
@@ -78,6 +76,8 @@ internal sealed class ProcessRuntime : IHostRuntime
     public string Limitations => $"{_images?.Warning} {_network?.Warning}".Trim();
 
     public string? ReclaimObstacle { get; } = RunCgroups.FindReclaimObstacle();
+
+    public void Start() => _tasks.Every(LogRotator.TaskName, LogPollInterval, _logs.PollAll);
 
     public ControlGroup? CgroupOf(Pod pod, int container, int attempt) =>
         RunCgroups.Of(StemOf(pod, container, attempt)) is { Exists: true } cgroup ? cgroup : null;
@@ -235,11 +235,13 @@ internal sealed class ProcessRuntime : IHostRuntime
     /// <summary>Returns the pod's own network, or null if it uses the host's or is not running.</summary>
     public PodNetwork? NetworkOf(Pod pod) => PodNetworks.Find(new PodDirectory(_data, pod.Metadata.Uid).Network);
 
-    public void ReleaseAll()
+    /// <summary>Removes the networks of all pods, which have exited. The next agent recreates them.</summary>
+    public Task TearDownAsync(CancellationToken cancellationToken)
     {
         foreach (var pod in PersistedPods()) Release(pod);
         _network?.Clear();
         _images?.Clear();
+        return Task.CompletedTask;
     }
 
     public LogSource? OpenLog(Pod pod, string container, int attempt) =>
@@ -292,7 +294,6 @@ internal sealed class ProcessRuntime : IHostRuntime
     public async ValueTask DisposeAsync()
     {
         if (_images is not null) await _images.DisposeAsync();
-        if (_network is not null) await _network.DisposeAsync();
         _monitor.Dispose();
     }
 

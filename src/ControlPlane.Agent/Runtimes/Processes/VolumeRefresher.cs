@@ -1,9 +1,11 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Configuration;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
@@ -12,8 +14,9 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 /// watched, or polled if the server is too old to allow that.
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
-internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string data, ISourceReader reader,
-    Func<HostInfo> node, IPodEventRecorder journal, TimeProvider time)
+internal sealed class VolumeRefresher(
+    PodRunner runner, IResourceClient client, string data, ISourceReader reader, Func<HostInfo> node,
+    IPodEventRecorder journal, TaskSupervisor tasks, TimeProvider time) : IAgentComponent
 {
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
@@ -27,8 +30,9 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
     private Dictionary<string, DateTimeOffset> _refreshAt = [];
     private ClusterTrust? _trust;
 
-    /// <summary>Runs until canceled.</summary>
-    public async Task RunAsync(IResourceClient client, CancellationToken cancellationToken)
+    public void Start() => tasks.Run("volume-refresh", RunAsync);
+
+    private async Task RunAsync(CancellationToken cancellationToken)
     {
         await using var watches = new SourceWatches(client, time);
         for (var reads = 0; ; reads = await RefreshAsync(watches, cancellationToken))
@@ -55,7 +59,7 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         }
 
         var mounted = (
-            from actor in pods()
+            from actor in runner.Actors
             where actor.State is { IsOver: false }
             let pod = actor.Pod
             from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected).Append(TokenVolumes.Default)

@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
@@ -11,7 +12,7 @@ namespace ControlPlane.Agent.Volumes.External;
 /// <summary>The CSI and NFS volumes of this node, each with its own <see cref="VolumeWorker"/>. Thread-safe.</summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext context, TaskSupervisor tasks)
-    : ISharedVolumes
+    : ISharedVolumes, IAgentComponent
 {
     private const string TaskName = "volume-mount";
 
@@ -20,17 +21,18 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
     private readonly string _directory = Path.Combine(data, KubeletDirectory.JournalName);
     private readonly VolumesInUse _inUse = new(api);
     private readonly Dictionary<string, VolumeWorker> _workers = [];
-    private PodRunner? _pods;
     private volatile bool _knowsAllPods;
 
     public CsiRegistry Drivers { get; } = new(api, context.Time);
 
     public IReadOnlyCollection<string> InUse => _inUse.Names;
 
-    /// <summary>Resumes the volumes of the last agent. Call it before any pod is synced.</summary>
-    public void Start(PodRunner pods)
+    /// <summary>Set it before <see cref="Start"/>. The runner is built later, because it uses this object.</summary>
+    public PodRunner? Pods { get; set; }
+
+    /// <summary>Resumes the volumes of the last agent. It must precede the first sync of a pod.</summary>
+    public void Start()
     {
-        _pods = pods;
         List<MountJournal> found = [];
         tasks.ForEach(TaskName, Directory.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : [],
             file => file, file => found.Add(MountJournal.Load(file)));
@@ -43,7 +45,7 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
     }
 
     /// <summary>Allows unmounting the volumes of pods that are neither on disk nor in the API.</summary>
-    public void OnPodsSynced() => _knowsAllPods = true;
+    public void OnPodsSynced(IReadOnlySet<string> uids) => _knowsAllPods = true;
 
     public void OnNodeChanged(Api.Kinds.Nodes.Node node)
     {
@@ -92,7 +94,11 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
     }
 
     /// <inheritdoc cref="KubeletDirectory.UnmountVolumes"/>
-    public void UnmountAll() => context.Kubelet.UnmountVolumes();
+    public Task TearDownAsync(CancellationToken cancellationToken)
+    {
+        context.Kubelet.UnmountVolumes();
+        return Task.CompletedTask;
+    }
 
     public IReadOnlyList<VolumeUsage> Usage()
     {
@@ -109,7 +115,7 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
             while (true)
             {
                 await worker.WaitAsync(stopping);
-                await worker.SyncAsync(_pods!, _knowsAllPods, stopping);
+                await worker.SyncAsync(Pods!, _knowsAllPods, stopping);
                 lock (_workers)
                 {
                     if (worker.IsIdle && _workers.Remove(journal.Record.Key)) return;

@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Images;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Tests.Agent.Images.TestImage;
@@ -26,8 +27,9 @@ public sealed class ImageCollectorTests : IDisposable
 
         // Each image uses a tenth of this disk.
         var others = 0.4;
+        await using var tasks = new TaskSupervisor(NullLogger.Instance, _time);
         var collector = new ImageCollector(_store, () => [note],
-            () => 1 - others - (_store.All().Count / 10.0), NullLogger.Instance);
+            () => 1 - others - (_store.All().Count / 10.0), tasks, NullLogger.Instance);
         collector.Collect();
         Assert.Equal(["loaded", "old", "used", "young"], Names());
 

@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Controllers.Jobs;
+using ControlPlane.Platform;
 using ControlPlane.Tests.Agent.Usage;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
@@ -71,7 +72,10 @@ public sealed class ReclaimRuleTests
         var api = new TestApi();
         var time = new FakeTimeProvider();
         var node = api.Create(Node.Resource, NodeDocument.Create(Identity, "id", default, time.GetUtcNow()));
-        await using var reporter = new RevocableReporter(api, "n1", time, NullLogger.Instance);
+        var firstEviction = new TaskCompletionSource();
+        var nextEviction = new TaskCompletionSource();
+        await using var tasks = new TaskSupervisor(NullLogger.Instance, time);
+        await using var reporter = new RevocableReporter(api, "n1", ReadOffer, tasks, time, NullLogger.Instance);
         reporter.OnNodeChanged(node.As<Node>());
         Assert.Null(await ReportAsync(1000));
         api.Create(Namespace.Resource, Given.Parse("{'metadata':{'name':'kube-system'}}"));
@@ -91,19 +95,18 @@ public sealed class ReclaimRuleTests
         Assert.Null(await ReportAsync(0));
 
         // The clock stands still, so only the eviction can wake the reporter.
-        using var stopping = new CancellationTokenSource();
-        TaskCompletionSource first = new(), next = new();
-        var running = reporter.RunAsync(() => first.Task.IsCompleted
-            ? (next.Task, null) : (first.Task, new RevocableCapacity(900, 0, time.GetUtcNow())), stopping.Token);
+        reporter.Start();
         await TestAgent.UntilAsync(() => Reported() == 900, () => "the offer is made");
-        first.SetResult();
+        firstEviction.SetResult();
         await TestAgent.UntilAsync(() => Reported() is null, () => "the offer is withdrawn");
-        await stopping.CancelAsync();
-        await running;
+        await tasks.DisposeAsync();
 
         Assert.Equal(700, await ReportAsync(700));
         api.Delete(ClusterFeature.Key, new());
         await UntilReportedAsync(null);
+
+        (Task, RevocableCapacity?) ReadOffer() => firstEviction.Task.IsCompleted
+            ? (nextEviction.Task, null) : (firstEviction.Task, new RevocableCapacity(900, 0, time.GetUtcNow()));
 
         Task UntilReportedAsync(long? milli) => TestAgent.PollAsync(
             async () => await ReportAsync(1000) == milli, () => "the switch is seen", TimeSpan.FromSeconds(20));

@@ -39,7 +39,7 @@ public sealed class ApiRelayTests : IDisposable
         {
             await using var relay =
                 new ApiRelay(_scratch.DirectoryPath, () => servers, TimeProvider.System, NullLogger.Instance);
-            relay.Resume();
+            relay.Start();
             config ??= ClientConfig.ForToken($"{relay.Open()}", "", [identity.Authority]);
             using var connection = new ApiConnection(config);
             var body = await connection.FetchAsync(HttpMethod.Get, "/cacerts");
@@ -84,7 +84,7 @@ public sealed class ApiRelayTests : IDisposable
         List<Uri> LearnedBy(Uri configured)
         {
             var learned = new List<Uri>();
-            new KnownServers([configured], _scratch.DirectoryPath, servers => learned.AddRange(servers)).Load();
+            new KnownServers([configured], _scratch.DirectoryPath, servers => learned.AddRange(servers)).Start();
             return learned;
         }
     }
