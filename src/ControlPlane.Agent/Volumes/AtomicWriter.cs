@@ -130,6 +130,7 @@ internal static class AtomicWriter
     private static bool HasContent(string path, VolumeFile file) =>
         File.Exists(path) && File.ReadAllBytes(path).AsSpan().SequenceEqual(file.Content);
 
+    // A symlink cannot be overwritten, so rename a new one over it. Readers then see either the old or the new target.
     private static void Link(string volume, string name, string target)
     {
         var directory = FileSyscalls.Open(volume, FileSyscalls.PathOnly);
@@ -140,6 +141,7 @@ internal static class AtomicWriter
         if (result < 0) throw new IOException($"link {name} in {volume}: {FileSyscalls.ErrorMessage(result)}");
     }
 
+    // One level at a time, so that no parent's mode depends on the agent's umask.
     private static void CreateDirectory(string path)
     {
         if (Directory.Exists(path)) return;

@@ -13,6 +13,8 @@ internal static class HostPaths
         var type = host.Type ?? "";
         if (TypeOf(host.Path) is null)
         {
+            // As in Kubernetes, the runtime would create a missing path without a type, and FileOrCreate creates no
+            // parent.
             if (type is "" or "DirectoryOrCreate") Directory.CreateDirectory(host.Path, (UnixFileMode)0x1ed);
             else if (type == "FileOrCreate" && Directory.Exists(Path.GetDirectoryName(host.Path)))
             {

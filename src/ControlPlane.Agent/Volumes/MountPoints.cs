@@ -24,11 +24,8 @@ internal sealed class MountPoints
         _path = Path.Combine(data, "mount-points.json");
         if (!File.Exists(_path) || TryLoad() is not { } known) return;
         foreach (var (path, users) in known) _usersOf[path] = [.. users!.AsArray().Select(user => (string)user!)];
-        foreach (
-            var dead in _usersOf.Values.SelectMany(users => users).Distinct().Where(stem => !isLive(stem)).ToList())
-        {
-            Release(dead);
-        }
+        var dead = _usersOf.Values.SelectMany(users => users).Distinct().Where(stem => !isLive(stem)).ToList();
+        foreach (var stem in dead) Release(stem);
     }
 
     /// <summary>Creates and references the missing mount points of a run.</summary>
@@ -45,6 +42,7 @@ internal sealed class MountPoints
                 {
                     if (!Path.Exists(part))
                     {
+                        // A file can be bind-mounted only on a file.
                         if (part == mount.Target && !Directory.Exists(mount.Source)) File.WriteAllBytes(part, []);
                         else Directory.CreateDirectory(part);
                         _usersOf[part] = [];
@@ -65,6 +63,8 @@ internal sealed class MountPoints
         {
             var used = _usersOf.Where(pair => pair.Value.Remove(stem)).Select(pair => pair.Key).ToList();
             if (used.Count == 0) return;
+
+            // Children first, because only empty directories are removed.
             foreach (var path in used.Where(path => _usersOf[path].Count == 0).OrderByDescending(path => path.Length))
             {
                 Remove(path);
@@ -92,9 +92,11 @@ internal sealed class MountPoints
 
     private static IEnumerable<string> PartsOf(string path)
     {
-        for (
-            var slash = path.IndexOf('/', 1); slash > 0; slash = path.IndexOf('/',
-                slash + 1)) yield return path[..slash];
+        for (var slash = path.IndexOf('/', 1); slash > 0; slash = path.IndexOf('/', slash + 1))
+        {
+            yield return path[..slash];
+        }
+
         yield return path;
     }
 

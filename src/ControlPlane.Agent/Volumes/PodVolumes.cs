@@ -56,6 +56,8 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
         // World-writable as in Kubernetes, since a pod's containers may run as different users.
         File.SetUnixFileMode(path, File.GetUnixFileMode(path) | (UnixFileMode)0x1ff);
         if (Group is { } group) VolumeOwnership.ApplyOnRootMismatch(path, group);
+
+        // A container's mounts reach the other containers only through a shared mount.
         if (pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.VolumeMounts)
             .Any(mount => mount.Name == volume.Name && PropagationOf(mount) == MountPropagation.Bidirectional))
         {
@@ -111,9 +113,11 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
                     + "run the agent as root, or remove the volumes");
         }
 
+        // A parent that is mounted later would hide its children.
         mounts = [.. mounts.OrderBy(one => one.Mount.Target.Length)];
         foreach (var (index, (inner, _)) in mounts.Index())
         {
+            // A projected volume is mounted read-only, so the runtime cannot create a mount point inside it.
             var (outer, isProjected) = mounts[..index].FindLast(
                 one => MountTable.Contains(one.Mount.Target, inner.Target));
             if (!isProjected) continue;
@@ -148,6 +152,8 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
         var path = mount.SubPath ?? "";
         if (mount.SubPathExpr is { Length: > 0 } expression)
         {
+            // Reject unset and empty variables. Without its part of the path, a pod would get a directory that others
+            // share.
             foreach (var part in expression.Replace("$$", "").Split("$(").Skip(1).Where(part => part.Contains(')')))
             {
                 var name = part[..part.IndexOf(')')];
@@ -210,6 +216,8 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
             var inner = FileSyscalls.OpenAt(parent, name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
             _ = Native.Close(parent);
             if (inner < 0) throw new IOException($"create subPath {path}: {FileSyscalls.ErrorMessage(inner)}");
+
+            // mkdir has applied the agent's umask.
             if (isNew) _ = FileSyscalls.ChangeMode(inner, ".", (int)mode);
             parent = inner;
         }

@@ -66,6 +66,8 @@ internal static class ProjectedFiles
 
         string Normalize(string path)
         {
+            // Resolving against the root keeps a path inside the volume. Names that start with .. belong to
+            // AtomicWriter.
             var normal = Path.GetFullPath(path, "/").Trim('/');
             if (normal.Length == 0 || normal.StartsWith("..", StringComparison.Ordinal))
             {
@@ -92,6 +94,7 @@ internal static class ProjectedFiles
             + $"one of the pod's containers, or one of the fields {DownwardField.Supported}");
     }
 
+    // The other three types are treated as a projected volume with one source.
     private static ImmutableArray<VolumeProjection> ProjectionsOf(Volume volume) => volume.Projected?.Sources ??
     [
         new()

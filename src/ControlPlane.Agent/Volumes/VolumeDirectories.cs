@@ -35,12 +35,17 @@ internal sealed class VolumeDirectories(string data)
     public string Ensure(PersistentVolume volume, bool wasUsed)
     {
         var path = PathOf(volume);
+
+        // What a pod wrote now would be missing from the copy to which the claim switches (ADR 144).
         if (volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.ReplacedBy) == true)
         {
             throw new VolumeMountException(volume.Metadata.Name, "it is being moved or restored; wait for that to end");
         }
 
         if (!Directory.Exists(path)) Create(volume, path, wasUsed);
+
+        // The mark keeps Remove from deleting a copy that has newer data than its source. It is on disk, because a
+        // restored cluster has forgotten the use.
         if (volume.Metadata.Name.StartsWith("copy-", StringComparison.Ordinal) && !File.Exists(UseMarkOf(path)))
         {
             AtomicFile.Write(UseMarkOf(path), "", AtomicFile.OwnerOnly, Durability.PowerLoss);
@@ -63,6 +68,7 @@ internal sealed class VolumeDirectories(string data)
 
     private static void Create(PersistentVolume volume, string path, bool wasUsed)
     {
+        // Never replace lost data with an empty directory: a database would start as if it were new.
         if (wasUsed || volume.Status.Reason == PersistentVolume.DirectoryCreated)
         {
             throw new VolumeMountException(volume.Metadata.Name, $"its directory {path} is lost; copy it back to the "
@@ -76,6 +82,7 @@ internal sealed class VolumeDirectories(string data)
         File.SetUnixFileMode(path, (UnixFileMode)0x1ff);
     }
 
+    /// <summary>Deletes a volume's directory and its side files. Can be repeated after a failure.</summary>
     public void Remove(PersistentVolume volume)
     {
         var path = PathOf(volume);

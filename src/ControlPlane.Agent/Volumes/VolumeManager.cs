@@ -98,6 +98,8 @@ internal sealed class VolumeManager : IAgentComponent
                 }
                 else if (_directories is not null && volume is { LocalNode: not null, Status.Reason: null or "" })
                 {
+                    // The first pod creates the directory. Recording that lets a later start tell a lost directory from
+                    // one that never existed.
                     if (!_directories.Exists(volume)) awaitsCreation = true;
                     else await SetReasonAsync(item, PersistentVolume.DirectoryCreated, cancellationToken);
                 }

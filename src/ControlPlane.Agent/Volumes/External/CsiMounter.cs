@@ -16,6 +16,11 @@ using Grpc.Core;
 namespace ControlPlane.Agent.Volumes.External;
 
 /// <summary>Makes the kubelet's calls to a CSI driver for one volume.</summary>
+/// <remarks>
+/// The steps are: list the volume as in use, wait for its attachment, stage it once for the node, and publish it for
+/// each pod. They are undone in reverse. A call that fails may still have taken effect, so each step is saved in the
+/// journal before it is taken, and removed only after it is undone (ADR 142).
+/// </remarks>
 internal sealed class CsiMounter(
     MountJournal journal, CsiRegistry drivers, VolumesInUse inUse, StorageApi api, KubeletDirectory kubelet,
     PodTokens? tokens) : IMounter
@@ -36,18 +41,22 @@ internal sealed class CsiMounter(
         var target = publication.Target;
         var settings = await SettingsAsync(cancellationToken);
         var mode = request.Persistent is null ? "Ephemeral" : "Persistent";
+
+        // Any pod can declare an inline volume with attributes of its choice, so a driver must opt in to those.
         if (!(settings?.Texts("volumeLifecycleModes") ?? ["Persistent"]).Contains(mode))
         {
             throw new IOException($"volume mode \"{mode}\" is not supported by driver {driver.Name}; its CSIDriver "
                 + "must list it in spec.volumeLifecycleModes");
         }
 
+        // The scheduler checks this too, but a pod that names its node bypasses it.
         if (request.AccessMode == "ReadWriteOncePod"
             && Record.Publications.Any(one => one.PodUid != publication.PodUid))
         {
             throw new IOException("the volume is ReadWriteOncePod, and another pod uses it; delete that pod");
         }
 
+        // As in Kubernetes, a driver without a CSIDriver object needs an attachment.
         Dictionary<string, string> attachment = [];
         if (request.Persistent is not null && settings.Flag("attachRequired") != false)
         {
@@ -93,19 +102,25 @@ internal sealed class CsiMounter(
         }
 
         journal.Save(Record with { StagingPath = null, AttachmentUid = null, SizeBytes = 0 });
+
+        // Last, because the server may attach the volume to another node as soon as this one stops listing it.
         if (!Record.IsInUse) return;
         inUse.Set(Record.Key, isInUse: false);
         await inUse.ReportAsync(cancellationToken);
         journal.Save(Record with { IsInUse = false });
     }
 
+    // Compare UIDs: a new attachment has the same name, and another node may have had the volume in between.
     public async Task<bool> IsDetachedAsync(CancellationToken cancellationToken) =>
         Record.AttachmentUid is { } uid && (await AttachmentAsync(cancellationToken)).Text("metadata", "uid") != uid;
 
     public async Task RefreshAsync(MountRequest request, string target, CancellationToken cancellationToken)
     {
+        // A driver that is restarting is no error for a volume that is already mounted.
         if (drivers.Find(Record.Driver!) is null) return;
         var settings = await SettingsAsync(cancellationToken);
+
+        // Such drivers use the repeated call to renew tokens or the contents of the volume.
         if (settings.Flag("requiresRepublish") == true)
         {
             var attachment = Record.AttachmentUid is null ? null : await AttachmentAsync(cancellationToken);
@@ -133,12 +148,16 @@ internal sealed class CsiMounter(
 
     private static void ApplyFsGroup(MountRequest request, string target, CsiPlugin driver, JsonObject? settings)
     {
+        // A driver with MountGroup has received the group in the call, and applies it itself.
         if (request.IsBlock || request.IsReadOnly || driver.Can(CsiCapability.MountGroup)
             || request.Pod.Spec.SecurityContext is not { FsGroup: { } group } security) return;
         var applies = settings.Text("fsGroupPolicy") switch
         {
             "File" => true,
             "None" => false,
+
+            // The default, ReadWriteOnceWithFSType. It leaves shared file systems alone, whose files pods with other
+            // groups may be using.
             _ => request.Csi!.FsType is { Length: > 0 } && request.Persistent?.Spec.AccessModes
                 .Any(mode => mode is "ReadWriteOnce" or "ReadWriteOncePod") != false,
         };
@@ -149,6 +168,7 @@ internal sealed class CsiMounter(
 
     private CsiPath At(string path) => new() { VolumeId = Record.Handle, Path = path };
 
+    /// <summary>Returns the spec of the driver's CSIDriver, or null if it has none.</summary>
     private async Task<JsonObject?> SettingsAsync(CancellationToken cancellationToken) =>
         (await api.FindAsync(new(CsiKinds.Drivers, null, Record.Driver!), cancellationToken))?.ToDocument()
             .Object("spec");
@@ -164,10 +184,14 @@ internal sealed class CsiMounter(
     /// <returns>The attachment's metadata, or null if the volume is not attached yet.</returns>
     private async Task<Dictionary<string, string>?> AcquireAttachmentAsync(CancellationToken cancellationToken)
     {
+        // List the volume before reading its attachment. Then either the server rejects a concurrent deletion of the
+        // attachment, or the read sees it (ADR 142).
         journal.Save(Record with { IsInUse = true });
         inUse.Set(Record.Key, isInUse: true);
         await inUse.ReportAsync(cancellationToken);
         var attachment = await AttachmentAsync(cancellationToken);
+
+        // Mounts from an earlier attachment must be removed before a new one is used.
         var uid = attachment.Text("metadata", "uid");
         if (attachment.Flag("status", "attached") != true || (Record.AttachmentUid ?? uid) != uid) return null;
         journal.Save(Record with { AttachmentUid = uid });
@@ -180,6 +204,8 @@ internal sealed class CsiMounter(
         {
             "ReadOnlyMany" => CsiAccessMode.MultiNodeReaderOnly,
             "ReadWriteMany" => CsiAccessMode.MultiNodeMultiWriter,
+
+            // Only drivers with this capability know the two modes below.
             _ when !Driver.Can(CsiCapability.WriterCount) => CsiAccessMode.SingleNodeWriter,
             "ReadWriteOncePod" => CsiAccessMode.SingleNodeSingleWriter,
             _ => CsiAccessMode.SingleNodeMultiWriter,
@@ -198,6 +224,7 @@ internal sealed class CsiMounter(
         };
     }
 
+    // CSI leaves the target itself to the driver, and its parent to the caller.
     private void PrepareParentOf(string path, MountRequest request)
     {
         var parent = Directory.CreateDirectory(Path.GetDirectoryName(path)!).FullName;
@@ -228,6 +255,8 @@ internal sealed class CsiMounter(
         };
         journal.Save(Record with { StagingPath = path });
         PrepareParentOf(path, request);
+
+        // Do not access an existing mount, whose file system may hang.
         if (!MountPaths.IsMounted(path)) Directory.CreateDirectory(path);
         await Driver.CallAsync(
             "NodeStageVolume", (node, call) => node.NodeStageVolumeAsync(stage, call), cancellationToken);
@@ -281,6 +310,7 @@ internal sealed class CsiMounter(
                 throw new IOException($"the driver needs a token for audience \"{audience}\": {token?.Error}");
             }
 
+            // The driver expects the expiry beside the token, and the token cache keeps it only in the JWT.
             var expiry = JsonNode.Parse(Base64Url.DecodeFromChars(claims)).Number("exp") ?? 0;
             all[audience] = new JsonObject
             {
@@ -304,6 +334,8 @@ internal sealed class CsiMounter(
         var claim = await api.GetForAsync(pod, key, cancellationToken);
         var conditions = claim.Items("status", "conditions").ToList();
         var isBehind = BytesOf(claim.Text("status", "capacity", "storage")) < BytesOf(size);
+
+        // The resizer updates the volume first. Wait until it has also marked the claim for the node's part.
         if (isBehind && !conditions.Exists(one => one.Text("type") == pending)
             && claim.Text("status", "allocatedResourceStatuses", "storage") != "NodeResizePending") return;
 
@@ -326,6 +358,7 @@ internal sealed class CsiMounter(
 
         if (isBehind)
         {
+            // A merge patch replaces the whole list, so it is conditional on the version that was read.
             conditions.RemoveAll(one => one.Text("type") is pending or "Resizing");
             var status = new JsonObject
             {

@@ -10,8 +10,10 @@ namespace ControlPlane.Agent.Volumes.External;
 /// <summary>The CSI drivers of this node. Publishes them in its CSINode, labels and annotation. Thread-safe.</summary>
 internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHandler
 {
+    // The kubelet writes it too. It shows in the Node whether the drivers are published, so CSINode needs no watch.
     private const string IdAnnotation = "csi.volume.kubernetes.io/nodeid";
 
+    // Each write has the whole list of drivers, so concurrent registrations would overwrite each other.
     private readonly SemaphoreSlim _writing = new(1);
     private ImmutableList<(PluginInfo Registration, CsiPlugin Plugin)> _plugins = [];
     private volatile bool _isStale;
@@ -44,6 +46,7 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
         await PublishAsync((plugin, driver), cancellationToken);
     }
 
+    // Compare registrations, not names: the successor of an updated driver may be in the list already.
     public void Deregister(PluginInfo plugin)
     {
         ImmutableInterlocked.Update(
@@ -84,6 +87,7 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
         {
             if (added is not { } one)
             {
+                // Clear it first, so that a driver that leaves during the write causes another.
                 _isStale = false;
                 await WriteAsync(Current, null, cancellationToken);
                 return;
@@ -112,6 +116,8 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
         {
             foreach (var (label, value) in driver.Info.Topology?.Segments ?? [])
             {
+                // Never overwrite a topology label, which volumes' node affinity may rely on. A conflict rejects only
+                // the new driver, so that it cannot block the others.
                 if (node.TextOrNull("metadata", "labels", label) is not { } known) labels[label] = value;
                 else if (known != value && driver == added)
                 {
@@ -146,6 +152,8 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
         ["metadata"] = new JsonObject
         {
             ["name"] = api.NodeName,
+
+            // The garbage collector then deletes the CSINode with its Node.
             ["ownerReferences"] = new JsonArray(new JsonObject
             {
                 ["apiVersion"] = "v1",

@@ -20,11 +20,14 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
 
     private readonly string _directory = Path.Combine(data, KubeletDirectory.JournalName);
     private readonly VolumesInUse _inUse = new(api);
+
+    // By volume key. Its lock also covers Require, so that no request reaches a worker that is exiting as idle.
     private readonly Dictionary<string, VolumeWorker> _workers = [];
     private volatile bool _knowsAllPods;
 
     public CsiRegistry Drivers { get; } = new(api, context.Time);
 
+    /// <summary>The value for the node's <c>status.volumesInUse</c>.</summary>
     public IReadOnlyCollection<string> InUse => _inUse.Names;
 
     /// <summary>Set it before <see cref="Start"/>. The runner is built later, because it uses this object.</summary>
@@ -78,6 +81,8 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
         try
         {
             var known = pod.Metadata;
+
+            // A pod that is gone or replaced was deleted by force, because a graceful deletion waits for its mounts.
             var latest = await api.FindAsync(new(Pod.Resource, known.Namespace, known.Name), cancellationToken);
             return latest?.Uid != known.Uid || latest.As<Pod>().Metadata.DeletionGracePeriodSeconds == 0;
         }

@@ -45,6 +45,9 @@ internal sealed class MountJournal(string directory, MountRecord record)
     {
         if (next == _record) return;
         AtomicFile.CreateDirectory(directory);
+
+        // Without anything to undo, no file is needed. Otherwise sync it: an attachment outlasts a power loss, and the
+        // next agent must still list the volume as in use.
         if (next is { Publications: [], IsInUse: false, StagingPath: null }) File.Delete(FilePath);
         else
         {

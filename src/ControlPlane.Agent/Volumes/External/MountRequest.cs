@@ -11,7 +11,10 @@ namespace ControlPlane.Agent.Volumes.External;
 /// <param name="Persistent">Null for an inline volume.</param>
 internal sealed record MountRequest(Pod Pod, Volume Volume, PersistentVolume? Persistent)
 {
-    /// <summary>Null unless a CSI driver provides the volume.</summary>
+    /// <summary>
+    /// Null unless a CSI driver provides the volume. An inline volume has no handle, so it gets the one that the
+    /// kubelet would derive.
+    /// </summary>
     public CsiVolumeSource? Csi => Volume.Csi is not { } inline ? Persistent?.DriverSource
         : new(inline.Driver, $"csi-{Sha256(Pod.Metadata.Uid + Volume.Name)}", inline.VolumeAttributes)
         {
@@ -34,6 +37,7 @@ internal sealed record MountRequest(Pod Pod, Volume Volume, PersistentVolume? Pe
         || (Volume.PersistentVolumeClaim is { } claim && Pod.Spec.Volumes.Select(one => one.PersistentVolumeClaim)
             .All(other => other?.ClaimName != claim.ClaimName || other.ReadOnly == true));
 
+    /// <summary>The first of the modes, as in the kubelet, because a CSI call takes only one.</summary>
     public string AccessMode => Persistent?.Spec.AccessModes.FirstOrDefault() ?? "ReadWriteOnce";
 
     public IEnumerable<string> MountOptions => Persistent?.Spec.MountOptions ?? [];
@@ -44,6 +48,10 @@ internal sealed record MountRequest(Pod Pod, Volume Volume, PersistentVolume? Pe
 
     public static string Sha256(string text) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
 
+    /// <summary>
+    /// Returns where the volume is published for the pod. That is outside the pod's directory, whose recursive deletion
+    /// must never reach a volume's files (ADR 142).
+    /// </summary>
     public string TargetIn(KubeletDirectory kubelet) =>
         Csi is null ? $"{kubelet.Pods}/{Pod.Metadata.Uid}/volumes/kubernetes.io~nfs/{DirectoryName}"
         : IsBlock ? $"{kubelet.CsiMounts}/volumeDevices/publish/{Name}/{Pod.Metadata.Uid}"

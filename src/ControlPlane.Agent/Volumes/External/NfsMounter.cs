@@ -16,6 +16,8 @@ internal sealed class NfsMounter(MountJournal journal, TimeProvider time) : IMou
     {
         var server = request.Nfs!.Server;
         if (server.StartsWith('-')) throw new IOException($"nfs.server is \"{server}\"; use a hostname or an address");
+
+        // An IPv6 address needs brackets, because a colon separates the server from the path.
         if (server.Contains(':') && !server.StartsWith('[')) server = $"[{server}]";
 
         // With bg, the helper would report success before it has mounted anything.
@@ -53,6 +55,7 @@ internal sealed class NfsMounter(MountJournal journal, TimeProvider time) : IMou
         }
     }
 
+    // A lazy unmount, because an ordinary one waits for a server that may be dead.
     public Task TearDownAsync(string target, CancellationToken cancellationToken) => MountPaths.RunBlockingAsync(
         () => _ = Native.Unmount(target, Native.UnmountDetach), cancellationToken);
 

@@ -24,13 +24,15 @@ internal sealed record VolumeContext(
 internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, VolumeContext context)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
+
+    // How long a file system that has responded counts as responsive.
     private static readonly TimeSpan ProbeLifetime = TimeSpan.FromSeconds(30);
     private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(30), 0);
 
     // A wait that lasts longer is reported in an event.
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(10);
 
-    // By target path.
+    // By target path. Mounts survive a restart of the agent, but not of the host.
     private readonly ConcurrentDictionary<string, Consumer> _consumers = new(journal.Record.Publications.ToDictionary(
         one => one.Target, one => new Consumer(one) { IsReady = one.BootId == MountPaths.BootId }));
 
@@ -40,8 +42,11 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
     private readonly Retry _release = new();
     private readonly Retry _check = new();
+
+    // Set when the attachment is lost. Nothing is mounted again until all old mounts are gone.
     private volatile bool _isDetached;
 
+    /// <summary>Whether nothing is wanted and nothing is left to undo, so that the worker can exit.</summary>
     public bool IsIdle => _consumers.IsEmpty && journal.Record is { IsInUse: false, StagingPath: null };
 
     public IEnumerable<VolumeUsage> Usage => _consumers.Values.Select(one => one.Usage).OfType<VolumeUsage>();
@@ -77,6 +82,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
             ? new VolumeMountException(name, waiting) : new VolumePendingException($"volume \"{name}\": {waiting}");
     }
 
+    /// <summary>Waits for a request or the next poll. Nothing signals that a pod has terminated.</summary>
     public async Task WaitAsync(CancellationToken cancellationToken)
     {
         await using var timer = context.Time.CreateTimer(_ => Wake(), null, PollInterval, Timeout.InfiniteTimeSpan);
@@ -96,6 +102,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
         foreach (var (consumer, actor) in all)
         {
+            // Before the first list, an unknown pod may still be running with this mount.
             if (actor is null ? knowsAllPods : actor.State is { IsOver: true })
             {
                 await TryAsync(consumer.TearDown, actor?.Pod, "FailedUnMount",
@@ -149,6 +156,8 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
     {
         var target = consumer.Publication.Target;
         if (consumer.Probe is { IsCompleted: false }) return false;
+
+        // The mount is lost. Set it up again, or the container would write to the empty directory beneath it.
         if (journal.Find(target) is { IsMountPoint: true } && !MountPaths.IsMounted(target))
         {
             return consumer.IsReady = false;
@@ -174,6 +183,8 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         context.Kubelet.MakeShared();
         if (!await mounter.SetUpAsync(request, publication, cancellationToken)) return;
         var isMounted = MountPaths.IsMounted(publication.Target);
+
+        // Without propagation, the driver's call succeeds, but its mount stays inside its own container.
         if (!isMounted && !Path.Exists(publication.Target))
         {
             throw new IOException($"the driver did not create {publication.Target}; its pod must mount "
@@ -223,6 +234,8 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         var persistent = volume.ClaimNameIn(pod.Metadata.Name) is { } claim
             ? await context.Sources.VolumeAsync(pod, claim, cancellationToken) : null;
         var request = new MountRequest(pod, volume, persistent);
+
+        // The claim is now bound to another volume, whose size and secrets do not apply to this one.
         if (request.Key != journal.Record.Key) return;
         await mounter.RefreshAsync(request, publication.Target, cancellationToken);
     }
@@ -252,6 +265,8 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
         {
             var message = $"volume {journal.Record.Key}: {failure.Message}";
+
+            // Log only a new error, because a step is retried for as long as the pod exists.
             if (failure.Message != retry.Error) context.Logger.LogWarning("{Reason}: {Message}", reason, message);
             retry.NotBefore = Now + Retries.After(++retry.FailureCount, 0);
             retry.Error = failure.Message;
@@ -260,6 +275,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         }
     }
 
+    /// <summary>The backoff of one step. Each step has its own, so that one that fails delays no other.</summary>
     private sealed class Retry
     {
         public int FailureCount { get; set; }
@@ -269,6 +285,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         public string? Error { get; set; }
     }
 
+    /// <summary>One pod's use of the volume. That pod's worker and the volume's worker both access it.</summary>
     private sealed class Consumer(Publication publication)
     {
         private volatile bool _isReady;

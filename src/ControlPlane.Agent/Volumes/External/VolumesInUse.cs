@@ -20,6 +20,7 @@ internal sealed class VolumesInUse(StorageApi api)
     public void Set(string volume, bool isInUse) =>
         ImmutableInterlocked.Update(ref _names, names => isInUse ? names.Add(volume) : names.Remove(volume));
 
+    /// <summary>Detects a list that differs from ours, such as that of a Node that was recreated.</summary>
     public void OnNodeChanged(IEnumerable<string> reported)
     {
         if (!_names.SetEquals(reported)) _isStale = true;
@@ -29,6 +30,7 @@ internal sealed class VolumesInUse(StorageApi api)
     public Task RepairAsync(CancellationToken cancellationToken) =>
         _isStale ? ReportAsync(cancellationToken) : Task.CompletedTask;
 
+    /// <summary>Stores the list. Once this returns, the server protects the attachments of its volumes.</summary>
     public async Task ReportAsync(CancellationToken cancellationToken)
     {
         await _writing.WaitAsync(cancellationToken);
