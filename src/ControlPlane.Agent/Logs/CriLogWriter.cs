@@ -102,7 +102,7 @@ internal sealed class CriLogWriter(string path, string cursorPath, TimeProvider 
                 stamp = Encoding.ASCII.GetBytes(Timestamps.FormatNano(writtenAt ?? time.GetUtcNow()));
             }
 
-            var text = end >= 0 ? rest[..end] : isPartial ? rest[..LineBytesMax] : rest;
+            var text = rest[..(end >= 0 ? end : Math.Min(rest.Length, LineBytesMax))];
             output.Write(stamp);
             output.Write(isStderr?[done] == true ? " stderr"u8 : " stdout"u8);
             output.Write(isPartial ? " P "u8 : " F "u8);

@@ -72,10 +72,17 @@ internal sealed class ServiceDnatRules
         _entries = [.. _entries.OrderBy(entry => !isOpen(entry.Protocol, entry.Port)).Take(count)];
 
     /// <summary>Describes the effect of a shortage and its remedy.</summary>
-    public static string Describe(BudgetGrant grant) => $"the Service {grant.Shortage}, so "
-        + (grant.Amount == 0 ? "it is not served"
-            : grant.IsBelowMinimum ? "its last ports are not served" : "each port reaches only some of its endpoints")
-        + $"; remove ports, source ranges or sessionAffinity, which costs {StickyRuleCount} rules for each port";
+    public static string Describe(BudgetGrant grant)
+    {
+        var effect = grant switch
+        {
+            { Amount: 0 } => "it is not served",
+            { IsBelowMinimum: true } => "its last ports are not served",
+            _ => "each port reaches only some of its endpoints",
+        };
+        return $"the Service {grant.Shortage}, so {effect}; remove ports, source ranges or sessionAffinity, which "
+            + $"costs {StickyRuleCount} rules for each port";
+    }
 
     /// <summary>Returns the rules with as many endpoints for each port as an amount pays for.</summary>
     /// <param name="amount">Below the claim's minimum, only the first ports get rules.</param>
@@ -131,11 +138,17 @@ internal sealed class ServiceDnatRules
             DropsPackets = entry is { IsLocal: true, ReadyCount: 0, DrainingCount: 0 }
                 && backends.Any(one => one.Slice.IsServing),
             Sources = _sources,
-            PortUse = _nodeAddress is null ? null
-                : !backends.Any(one => one.Slice.HasAddresses) ? LoadBalancerUse.Idle
-                : backends.Any(one => one.Slice.HasNodeAddress && one.Port == entry.Port) ? LoadBalancerUse.BoundByPod
-                : LoadBalancerUse.Proxied,
+            PortUse = PortUseOf(entry),
         };
+    }
+
+    private LoadBalancerUse? PortUseOf(Entry entry)
+    {
+        if (_nodeAddress is null) return null;
+        var backends = _byPortName[entry.PortName];
+        if (!backends.Any(one => one.Slice.HasAddresses)) return LoadBalancerUse.Idle;
+        var isBoundByPod = backends.Any(one => one.Slice.HasNodeAddress && one.Port == entry.Port);
+        return isBoundByPod ? LoadBalancerUse.BoundByPod : LoadBalancerUse.Proxied;
     }
 
     // Sorted, so that the rules are rewritten only if the targets change.
@@ -183,7 +196,10 @@ internal sealed class ServiceDnatRules
         public bool IsServing => _ready.Length + _draining.Length > 0;
 
         /// <param name="isReady">False for the terminating endpoints that still serve.</param>
-        public IPAddress[] Of(bool isReady, bool isLocal) =>
-            isReady ? isLocal ? _localReady : _ready : isLocal ? _localDraining : _draining;
+        public IPAddress[] Of(bool isReady, bool isLocal)
+        {
+            if (isReady) return isLocal ? _localReady : _ready;
+            return isLocal ? _localDraining : _draining;
+        }
     }
 }

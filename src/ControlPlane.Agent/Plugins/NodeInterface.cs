@@ -34,10 +34,10 @@ internal sealed record NodeInterface(string Name, string Standard, string[] Entr
             return $"hostPath {path}: {Name} are disabled; run `controlplane feature enable {feature}`";
         }
 
-        return !isMeant || ServedAt == Standard ? null
-            : ServedAt is null ? $"hostPath {path}: this node does not serve {Name}; "
-                + $"start the agent as root with {Flag} {Standard}"
-            : $"hostPath {path}: this node serves {Name} in {ServedAt}; mount {ServedAt}{path[Standard.Length..]}, "
-                + $"or start the agent as root with {Flag} {Standard}";
+        if (!isMeant || ServedAt == Standard) return null;
+        var remedy = $"start the agent as root with {Flag} {Standard}";
+        if (ServedAt is null) return $"hostPath {path}: this node does not serve {Name}; {remedy}";
+        return $"hostPath {path}: this node serves {Name} in {ServedAt}; mount {ServedAt}{path[Standard.Length..]}, "
+            + $"or {remedy}";
     }
 }

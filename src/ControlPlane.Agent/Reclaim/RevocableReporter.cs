@@ -63,9 +63,7 @@ internal sealed class RevocableReporter(
     {
         if (_node is not { } node) return;
         if (offer is null or { CpuMilli: < CpuStepMilli, MemoryBytes: < MemoryStepBytes } || !IsEnabled()) offer = null;
-        var isDue = node.Metadata.Annotations?.ContainsKey(RevocableCapacity.Annotation) != true ? offer is not null
-            : offer is null || _reported is null || IsDue(_reported, time.GetElapsedTime(_reportedAt), offer);
-        if (!isDue) return;
+        if (!MustReport(node, offer)) return;
         var annotations = new JsonObject { [RevocableCapacity.Annotation] = offer?.ToString() };
         var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
         try
@@ -83,6 +81,14 @@ internal sealed class RevocableReporter(
     }
 
     public ValueTask DisposeAsync() => _informers.DisposeAsync();
+
+    private bool MustReport(Node node, RevocableCapacity? offer)
+    {
+        var isPublished = node.Metadata.Annotations?.ContainsKey(RevocableCapacity.Annotation) == true;
+        if (!isPublished) return offer is not null;
+        if (offer is null || _reported is null) return true;
+        return IsDue(_reported, time.GetElapsedTime(_reportedAt), offer);
+    }
 
     // The watch starts when there is first something to offer.
     private bool IsEnabled() => (_switches ??= _informers.Watch(ClusterFeature.Key))

@@ -66,12 +66,17 @@ internal sealed class UsageHistoryStore(int samplesMax = 250_000)
         // The boundaries are aligned, so that each period is merged once and rounding errors do not add up.
         var hourlyBefore = (now - Day) / Hour * Hour;
         var mergedBefore = ((now / (5 * Minute)) - 3) * 5 * Minute;
+        int PeriodAt(long time)
+        {
+            if (time < hourlyBefore) return Hour;
+            return time < mergedBefore ? 5 * Minute : 0;
+        }
+
         lock (_entries)
         {
             foreach (var (key, entry) in _entries.ToList())
             {
-                var kept = Merge(entry.Samples.Where(sample => now - sample.Time <= Retention),
-                    time => time < hourlyBefore ? Hour : time < mergedBefore ? 5 * Minute : 0);
+                var kept = Merge(entry.Samples.Where(sample => now - sample.Time <= Retention), PeriodAt);
                 if (kept.Count == 0) _entries.Remove(key);
                 else _entries[key] = entry with { Samples = kept };
             }

@@ -112,8 +112,9 @@ internal sealed class VolumeManager : IAgentComponent
             await TryAsync(_directories.Root, () => ReportOrphansAsync(_directories, handles, cancellationToken));
         }
 
-        return hasFailed ? RetryInterval : awaitsCreation ? CreationPollInterval
-            : _directories is null ? null : OrphanReportInterval;
+        if (hasFailed) return RetryInterval;
+        if (awaitsCreation) return CreationPollInterval;
+        return _directories is null ? null : OrphanReportInterval;
 
         async Task TryAsync(string subject, Func<Task> work)
         {

@@ -35,11 +35,7 @@ internal sealed record ResolvConf(
     /// <param name="agent">The address of the agent's DNS server, or null if the pod cannot reach one.</param>
     public ResolvConf For(Pod pod, IPAddress? agent)
     {
-        const string domain = ClusterNetwork.Domain;
-        ResolvConf file = pod.Spec.DnsPolicy == "None" ? new([], [], [])
-            : pod.Spec.DnsPolicy == "Default" || agent is null ? this
-            : new([agent.ToString()],
-                [$"{pod.Metadata.Namespace}.svc.{domain}", $"svc.{domain}", domain, .. Searches], ["ndots:5"]);
+        var file = ForPolicy(pod, agent);
         if (pod.Spec.DnsConfig is not { } own) return file;
         var options = own.Options.Select(one => one.Value is null ? one.Name : $"{one.Name}:{one.Value}");
         return new([.. file.Servers.Union(own.Nameservers)], [.. file.Searches.Union(own.Searches)],
@@ -51,4 +47,13 @@ internal sealed record ResolvConf(
         + (Options.IsEmpty ? "" : $"options {string.Join(' ', Options)}\n");
 
     private static ResolvConf Read(string path) => Parse(File.Exists(path) ? File.ReadAllText(path) : "");
+
+    private ResolvConf ForPolicy(Pod pod, IPAddress? agent)
+    {
+        const string domain = ClusterNetwork.Domain;
+        if (pod.Spec.DnsPolicy == "None") return new([], [], []);
+        if (pod.Spec.DnsPolicy == "Default" || agent is null) return this;
+        return new([agent.ToString()],
+            [$"{pod.Metadata.Namespace}.svc.{domain}", $"svc.{domain}", domain, .. Searches], ["ndots:5"]);
+    }
 }

@@ -145,11 +145,13 @@ internal sealed class ContainerStartException(FailedSyscall failure)
     /// </summary>
     public bool IsExecutableMissing => failure.Call == SystemCall.Execve;
 
-    private static string RemedyFor(SystemCall call) =>
-        call == SystemCall.Clone
-            ? " (the agent cannot create namespaces: it runs in a container or lacks CAP_SYS_ADMIN)"
-        : call == SystemCall.Mount
-            ? " (containers require permission to mount, and a --data directory on a file system that supports an "
-                + "overlayfs upper directory, such as ext4 or xfs)"
-        : "";
+    private static string RemedyFor(SystemCall call) => call switch
+    {
+        _ when call == SystemCall.Clone =>
+            " (the agent cannot create namespaces: it runs in a container or lacks CAP_SYS_ADMIN)",
+        _ when call == SystemCall.Mount =>
+            " (containers require permission to mount, and a --data directory on a file system that supports an "
+                + "overlayfs upper directory, such as ext4 or xfs)",
+        _ => "",
+    };
 }

@@ -53,7 +53,8 @@ internal sealed record ContainerSecurity(ulong Capabilities, bool AllowsPrivileg
 
         var added = own?.Capabilities?.Add ?? [];
         var dropped = own?.Capabilities?.Drop ?? [];
-        var before = dropped.Any(IsAll) ? 0 : added.Any(IsAll) ? ulong.MaxValue : Default.Capabilities;
+        var before = added.Any(IsAll) ? ulong.MaxValue : Default.Capabilities;
+        if (dropped.Any(IsAll)) before = 0;
         return new((before | BitsOf(added)) & ~BitsOf(dropped), own?.AllowPrivilegeEscalation != false,
             profile != "Unconfined");
     }

@@ -30,8 +30,10 @@ internal static class RootfsSyscalls
         if (start.WritesInMemory)
         {
             Mount(calls, "tmpfs", start.Writable, "tmpfs", NoDevices);
-            foreach (var name in ContainerStartInfo.WritableDirectories) MakeDirectory(
-                calls, $"{start.Writable}/{name}");
+            foreach (var name in ContainerStartInfo.WritableDirectories)
+            {
+                MakeDirectory(calls, $"{start.Writable}/{name}");
+            }
         }
 
         var isPrivileged = start.Security.IsPrivileged;
@@ -42,12 +44,7 @@ internal static class RootfsSyscalls
             CloneMounts(calls, HostDevices);
         }
 
-        // Relative layer names let the options for 200 layers fit in one page. nodev, because an image could contain a
-        // device node for the host's disk.
-        var writable = start.Writable.Replace("\\", "\\\\").Replace(",", "\\,");
-        Mount(calls, "overlay", root, "overlay", NoDevices,
-            $"lowerdir={string.Join(':', start.Layers.Reverse())},upperdir={writable}/upper,workdir={writable}/work"
-                + (LayerPrivileges.IsRootless ? ",userxattr" : ""));
+        MountOverlay(calls, start, root);
         CloneVolumes(calls, mounts, isBidirectional: false);
         CreateProcMount(calls);
         var oldRoot = Open(calls, "/", PathOnly);
@@ -61,11 +58,7 @@ internal static class RootfsSyscalls
         // "/.." leads to the old root until it is unmounted, so no symlink in the image may be followed before this.
         oldRoot.ResultTo = (calls.Next, 0);
         calls.Require("chdir to the old root", SystemCall.Fchdir, 0);
-        calls.Require("make old root rslave", SystemCall.Mount, calls.CString(""),
-            calls.CString("."), 0, Recursive | Slave, 0);
-        const int detach = 2;
-        calls.Require("unmount the old root", SystemCall.Unmount, calls.CString("."), detach);
-        ChangeDirectory(calls, "/");
+        UnmountOldRoot(calls);
 
         // A separate bind mount stays writable when the root becomes read-only, and shows the image's files without
         // copying them.
@@ -86,6 +79,26 @@ internal static class RootfsSyscalls
         MakeDirectoryNoFollow(calls, "/proc");
         Attach(calls, ProcMount, "/proc");
         if (!isPrivileged) MaskHostPaths(calls);
+    }
+
+    private static void MountOverlay(SyscallScript calls, ContainerStartInfo start, string root)
+    {
+        // Relative layer names let the options for 200 layers fit in one page. nodev, because an image could contain a
+        // device node for the host's disk.
+        var writable = start.Writable.Replace("\\", "\\\\").Replace(",", "\\,");
+        Mount(calls, "overlay", root, "overlay", NoDevices,
+            $"lowerdir={string.Join(':', start.Layers.Reverse())},upperdir={writable}/upper,workdir={writable}/work"
+                + (LayerPrivileges.IsRootless ? ",userxattr" : ""));
+    }
+
+    /// <summary>Detaches the old root, which must be the working directory, and changes to the new one.</summary>
+    private static void UnmountOldRoot(SyscallScript calls)
+    {
+        calls.Require("make old root rslave", SystemCall.Mount, calls.CString(""),
+            calls.CString("."), 0, Recursive | Slave, 0);
+        const int detach = 2;
+        calls.Require("unmount the old root", SystemCall.Unmount, calls.CString("."), detach);
+        ChangeDirectory(calls, "/");
     }
 
     /// <summary>Mounts sysfs and the container's cgroups, where runtimes such as the JVM read their limits.</summary>

@@ -113,8 +113,13 @@ internal sealed class SyscallScript
             long RecordAt(int? next) => Address + HeaderBytes + (next ?? index + 1) * (long)RecordBytes;
             Field(0, step.Call.Number);
             for (var i = 0; i < step.Arguments.Length; i++) Field(1 + i, Resolve(step.Arguments[i]));
-            Field(7, step.ResultTo is var (other, argument) ? RecordAt(other) + (1 + argument) * sizeof(long)
-                : step.ResultIn is { } place ? Resolve(place) : Address + unusedResult);
+            var resultAt = step switch
+            {
+                { ResultTo: var (other, argument) } => RecordAt(other) + (1 + argument) * sizeof(long),
+                { ResultIn: { } place } => Resolve(place),
+                _ => Address + unusedResult,
+            };
+            Field(7, resultAt);
             Field(8, RecordAt(step.AfterError == Step.Fail ? OnFailure : step.AfterError));
             Field(9, RecordAt(step.AfterZero));
             Field(10, RecordAt(step.AfterPositive));

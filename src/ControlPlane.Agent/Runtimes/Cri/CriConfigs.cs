@@ -103,9 +103,13 @@ internal sealed class CriConfigs(string data)
     {
         Network = pod.Spec.HostNetwork == true ? Sharing.Node : Sharing.Pod,
         Ipc = pod.Spec.HostIPC == true ? Sharing.Node : Sharing.Pod,
-        Pid = pod.Spec.HostPID == true ? Sharing.Node
-            : target is not null ? Sharing.Target
-            : pod.Spec.ShareProcessNamespace == true ? Sharing.Pod : Sharing.Container,
+        Pid = pod.Spec switch
+        {
+            { HostPID: true } => Sharing.Node,
+            _ when target is not null => Sharing.Target,
+            { ShareProcessNamespace: true } => Sharing.Pod,
+            _ => Sharing.Container,
+        },
         TargetId = target ?? "",
     };
 

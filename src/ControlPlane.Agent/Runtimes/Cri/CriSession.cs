@@ -142,8 +142,11 @@ internal sealed class CriSession
         return frame;
     }
 
-    private static int ExitCodeOf(JsonNode? status) => status.Text("status") == "Success" ? 0
-        : status.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode") is { } code
-            ? int.Parse(code.Text("message"), CultureInfo.InvariantCulture)
-            : throw new IOException(status.Text("message"));
+    private static int ExitCodeOf(JsonNode? status)
+    {
+        if (status.Text("status") == "Success") return 0;
+        var code = status.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode")
+            ?? throw new IOException(status.Text("message"));
+        return int.Parse(code.Text("message"), CultureInfo.InvariantCulture);
+    }
 }

@@ -51,9 +51,12 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
         var own = container.SecurityContext;
         var shared = pod.Spec.SecurityContext;
         if ((own?.RunAsNonRoot ?? shared?.RunAsNonRoot) != true || user > 0) return;
-        var why = user is null ? "container has runAsNonRoot and image has non-numeric user; set runAsUser"
-            : (own?.RunAsUser ?? shared?.RunAsUser) == 0 ? "container's runAsUser breaks non-root policy"
-            : "container has runAsNonRoot and image will run as root";
+        var why = (own?.RunAsUser ?? shared?.RunAsUser) switch
+        {
+            _ when user is null => "container has runAsNonRoot and image has non-numeric user; set runAsUser",
+            0 => "container's runAsUser breaks non-root policy",
+            _ => "container has runAsNonRoot and image will run as root",
+        };
         throw new ConfigurationMissingException($"{why} (pod: \"{pod.Metadata.Name}_{pod.Metadata.Namespace}"
             + $"({pod.Metadata.Uid})\", container: {container.Name})");
     }

@@ -57,11 +57,14 @@ internal sealed class RuntimeChoice(ImageUse use, Lazy<string?> unsupportedReaso
         use == ImageUse.WherePossible && AnnotationOf(pod) == "" && Find(pod) == false && UnsupportedReason is not null;
 
     /// <summary>Returns a sentence explaining why a pod runs as host processes.</summary>
-    public string ReasonFor(Pod pod) => AnnotationOf(pod) != "" ? $"Its annotation {Annotation} requests this."
-        : IsFallback(pod) ? UnsupportedReason!
-        : use == ImageUse.Never
+    public string ReasonFor(Pod pod)
+    {
+        if (AnnotationOf(pod) != "") return $"Its annotation {Annotation} requests this.";
+        if (IsFallback(pod)) return UnsupportedReason!;
+        return use == ImageUse.Never
             ? $"The agent has --runtime process. To run the images, annotate the pod with {Annotation}: images"
-        : "It was started as a host process. A new pod will run its images.";
+            : "It was started as a host process. A new pod will run its images.";
+    }
 
     /// <summary>Returns a hint to append to a pull failure, or an empty string if the pod needs the image.</summary>
     public static string HintFor(Pod pod, int container) =>

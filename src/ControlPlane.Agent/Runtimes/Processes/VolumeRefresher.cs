@@ -47,7 +47,6 @@ internal sealed class VolumeRefresher(
     /// <returns>The number of objects polled. Pods in the same namespace share requests.</returns>
     private async Task<int> RefreshAsync(SourceWatches watches, CancellationToken cancellationToken)
     {
-        // Capture the versions before the first request, since a concurrent container start can write newer content.
         var now = time.GetUtcNow();
         var schedule = _refreshAt;
         _refreshAt = [];
@@ -58,21 +57,16 @@ internal sealed class VolumeRefresher(
             schedule = [];
         }
 
-        var mounted = (
-            from actor in runner.Actors
-            where actor.State is { IsOver: false }
-            let pod = actor.Pod
-            from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected).Append(TokenVolumes.Default)
-            let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
-            where Directory.Exists(path)
-            select (pod, volume, path, AtomicWriter.VersionOf(path))).ToList();
+        // Capture the versions before the first request, since a concurrent container start can write newer content.
+        var mounted = MountedVolumes();
         await watches.SyncAsync(
-            mounted.SelectMany(one => ProjectedFiles.SourcesOf(one.volume), (one, name) => (one.pod, name)));
+            mounted.SelectMany(one => ProjectedFiles.SourcesOf(one.Volume), (one, name) => (one.Pod, name)));
         var watchedCount = 0;
         var fetched = new Dictionary<string, Dictionary<SourceName, SourceData?>>();
         var errors = new HashSet<(string, string)>();
-        foreach (var (pod, volume, path, version) in mounted)
+        foreach (var target in mounted)
         {
+            var (pod, volume, path, _) = target;
             if (schedule.TryGetValue(path, out var due) && now < due)
             {
                 _refreshAt[path] = due;
@@ -90,26 +84,7 @@ internal sealed class VolumeRefresher(
                     watchedCount++;
                 }
 
-                var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
-                var tokens = await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken);
-                var files = await FilesOfAsync(pod, volume, sources, tokens.Files, cancellationToken);
-                lock (volumeLock)
-                {
-                    if (AtomicWriter.IsCurrent(path, files))
-                    {
-                        if (ReferenceEquals(volume, TokenVolumes.Default)) _refreshAt[path] = tokens.RefreshAt;
-                        continue;
-                    }
-                }
-
-                // Read a changed object again for this pod to update its offline cache. Otherwise an outage would
-                // restore the old content.
-                files = await FilesOfAsync(pod, volume, [], tokens.Files, cancellationToken);
-                lock (volumeLock)
-                {
-                    if (!Directory.Exists(path) || AtomicWriter.VersionOf(path) != version) continue;
-                    AtomicWriter.Write(path, files, pod.Spec.SecurityContext?.FsGroup);
-                }
+                await UpdateAsync(target, sources, cancellationToken);
             }
             catch (SourceUnavailableException)
             {
@@ -127,6 +102,44 @@ internal sealed class VolumeRefresher(
         return fetched.Values.Sum(sources => sources.Count) - watchedCount;
     }
 
+    private List<MountedVolume> MountedVolumes() =>
+    [
+        .. from actor in runner.Actors
+           where actor.State is { IsOver: false }
+           let pod = actor.Pod
+           from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected).Append(TokenVolumes.Default)
+           let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
+           where Directory.Exists(path)
+           select new MountedVolume(pod, volume, path, AtomicWriter.VersionOf(path)),
+    ];
+
+    /// <summary>Rewrites a volume that is out of date, unless it has been written since the round began.</summary>
+    private async Task UpdateAsync(
+        MountedVolume target, Dictionary<SourceName, SourceData?> sources, CancellationToken cancellationToken)
+    {
+        var (pod, volume, path, version) = target;
+        var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
+        var tokens = await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken);
+        var files = await FilesOfAsync(pod, volume, sources, tokens.Files, cancellationToken);
+        lock (volumeLock)
+        {
+            if (AtomicWriter.IsCurrent(path, files))
+            {
+                if (ReferenceEquals(volume, TokenVolumes.Default)) _refreshAt[path] = tokens.RefreshAt;
+                return;
+            }
+        }
+
+        // Read a changed object again for this pod to update its offline cache. Otherwise an outage would
+        // restore the old content.
+        files = await FilesOfAsync(pod, volume, [], tokens.Files, cancellationToken);
+        lock (volumeLock)
+        {
+            if (!Directory.Exists(path) || AtomicWriter.VersionOf(path) != version) return;
+            AtomicWriter.Write(path, files, pod.Spec.SecurityContext?.FsGroup);
+        }
+    }
+
     /// <param name="sources">The objects read so far. Missing ones are read and added.</param>
     private async Task<Dictionary<string, VolumeFile>> FilesOfAsync(
         Pod pod, Volume volume, Dictionary<SourceName, SourceData?> sources,
@@ -142,4 +155,6 @@ internal sealed class VolumeRefresher(
 
     private void Report(Pod pod, string message) => journal.RecordEvent(
         pod, pod.Spec.InitContainers.Length, "Warning", "FailedMount", $"{message}; the volume keeps its files");
+
+    private readonly record struct MountedVolume(Pod Pod, Volume Volume, string Path, string? Version);
 }

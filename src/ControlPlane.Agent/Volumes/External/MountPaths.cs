@@ -30,12 +30,20 @@ internal static class MountPaths
         _ = FileSyscalls.Remove(-1, FileSyscalls.NameOf(path));
         _ = FileSyscalls.Remove(-1, FileSyscalls.NameOf(Path.Combine(Path.GetDirectoryName(path)!, DataFile)));
 
-        // Up to the pod's or the volume's own directory.
-        var levels = path.Contains("/kubernetes.io~csi/") ? 5 : path.Contains("/kubernetes.io~nfs/") ? 4
-            : path.Contains("/volumeDevices/staging/") ? 1 : 2;
-        for (; levels > 0; levels--, path = Path.GetDirectoryName(path)!)
+        for (var levels = LevelsOf(path); levels > 0; levels--, path = Path.GetDirectoryName(path)!)
         {
             _ = FileSyscalls.Remove(-1, FileSyscalls.NameOf(path), isDirectory: true);
         }
+    }
+
+    /// <summary>
+    /// Counts the directories from a path of <see cref="MountRequest"/> up to the pod's or the volume's own. Those
+    /// above are shared, and another worker may be about to use them.
+    /// </summary>
+    private static int LevelsOf(string path)
+    {
+        if (path.Contains("/kubernetes.io~csi/")) return 5;
+        if (path.Contains("/kubernetes.io~nfs/")) return 4;
+        return path.Contains("/volumeDevices/staging/") ? 1 : 2;
     }
 }

@@ -52,10 +52,13 @@ internal sealed record MountRequest(Pod Pod, Volume Volume, PersistentVolume? Pe
     /// Returns where the volume is published for the pod. That is outside the pod's directory, whose recursive deletion
     /// must never reach a volume's files (ADR 142).
     /// </summary>
-    public string TargetIn(KubeletDirectory kubelet) =>
-        Csi is null ? $"{kubelet.Pods}/{Pod.Metadata.Uid}/volumes/kubernetes.io~nfs/{DirectoryName}"
-        : IsBlock ? $"{kubelet.CsiMounts}/volumeDevices/publish/{Name}/{Pod.Metadata.Uid}"
-        : $"{kubelet.Pods}/{Pod.Metadata.Uid}/volumes/kubernetes.io~csi/{DirectoryName}/mount";
+    public string TargetIn(KubeletDirectory kubelet)
+    {
+        var uid = Pod.Metadata.Uid;
+        if (Csi is null) return $"{kubelet.Pods}/{uid}/volumes/kubernetes.io~nfs/{DirectoryName}";
+        if (IsBlock) return $"{kubelet.CsiMounts}/volumeDevices/publish/{Name}/{uid}";
+        return $"{kubelet.Pods}/{uid}/volumes/kubernetes.io~csi/{DirectoryName}/mount";
+    }
 
     public string StagingPathIn(KubeletDirectory kubelet) => IsBlock
         ? $"{kubelet.CsiMounts}/volumeDevices/staging/{Name}"

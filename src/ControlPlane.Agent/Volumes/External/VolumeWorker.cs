@@ -73,11 +73,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         if (consumer.WaitsSince is null) Wake();
         consumer.WaitsSince ??= Now;
         if (consumer.Error is { } error) throw new VolumeMountException(name, error);
-        var waiting = _isDetached ? "waiting for the mounts from before it was detached to be removed"
-            : consumer.IsReady ? "waiting for its file system to respond"
-            : journal.Record is { IsInUse: true, AttachmentUid: null }
-                ? "waiting for it to be attached; see kubectl get volumeattachments"
-            : $"waiting for {journal.Record.Driver ?? "mount.nfs"} to mount it";
+        var waiting = WaitingReasonOf(consumer);
         throw Now - consumer.WaitsSince > QuietWait
             ? new VolumeMountException(name, waiting) : new VolumePendingException($"volume \"{name}\": {waiting}");
     }
@@ -147,6 +143,15 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
     private static Volume VolumeOf(Publication publication, Pod pod) =>
         pod.Spec.Volumes.First(volume => volume.Name == publication.VolumeName);
+
+    private string WaitingReasonOf(Consumer consumer)
+    {
+        if (_isDetached) return "waiting for the mounts from before it was detached to be removed";
+        if (consumer.IsReady) return "waiting for its file system to respond";
+        return journal.Record is { IsInUse: true, AttachmentUid: null }
+            ? "waiting for it to be attached; see kubectl get volumeattachments"
+            : $"waiting for {journal.Record.Driver ?? "mount.nfs"} to mount it";
+    }
 
     private bool IsDue(Consumer consumer) =>
         consumer.IsReady ? Now >= consumer.RefreshAt : consumer.Request is not null && Now >= consumer.SetUp.NotBefore;
