@@ -56,11 +56,13 @@ internal sealed class ImageArchive
     public string Source => _path;
 
     /// <exception cref="InvalidDataException">The archive contains no images or is corrupt.</exception>
-    public async Task<IEnumerable<ArchivedImage>> ListAsync(ImagePlatform host) =>
-        Has("manifest.json") ? ReadDockerArchive()
-        : Has("index.json") ? await ReadOciLayoutAsync(host)
-        : throw new InvalidDataException(
+    public async Task<IEnumerable<ArchivedImage>> ListAsync(ImagePlatform host)
+    {
+        if (Has("manifest.json")) return ReadDockerArchive();
+        if (Has("index.json")) return await ReadOciLayoutAsync(host);
+        throw new InvalidDataException(
             $"{_path} is neither a `docker save` archive nor an OCI layout: it has no manifest.json or index.json");
+    }
 
     private IEnumerable<ArchivedImage> ReadDockerArchive() =>
         ImageJson.Read(Read("manifest.json"), ImageJson.Default.ImmutableArraySavedImage, "list").Select(

@@ -31,8 +31,13 @@ internal sealed record ImageManifest
     /// <summary>Optional in OCI's JSON, where the other fields imply it.</summary>
     public string MediaType
     {
-        get => field is { Length: > 0 } ? field
-            : IsIndex || (Config is null && !_manifests.IsDefault) ? OciIndex : OciManifest;
+        get
+        {
+            if (field is { Length: > 0 }) return field;
+            var listsManifests = IsIndex || (Config is null && !_manifests.IsDefault);
+            return listsManifests ? OciIndex : OciManifest;
+        }
+
         init;
     } = "";
 

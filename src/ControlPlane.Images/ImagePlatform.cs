@@ -9,8 +9,7 @@ internal sealed record ImagePlatform(string? Os, string? Architecture, string? V
 {
     public static ImagePlatform OfHost { get; } =
         RuntimeInformation.OSArchitecture == System.Runtime.InteropServices.Architecture.X64
-            ? new("linux", "amd64", HasAvx512() ? "v4"
-                : Avx2.IsSupported && Bmi2.IsSupported && Fma.IsSupported ? "v3" : Sse42.IsSupported ? "v2" : "v1")
+            ? new("linux", "amd64", Amd64Level())
             : new("linux", RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant());
 
     /// <summary>
@@ -36,6 +35,13 @@ internal sealed record ImagePlatform(string? Os, string? Architecture, string? V
     }
 
     public override string ToString() => $"{Os}/{Architecture}{(string.IsNullOrEmpty(Variant) ? "" : $"/{Variant}")}";
+
+    private static string Amd64Level()
+    {
+        if (HasAvx512()) return "v4";
+        if (Avx2.IsSupported && Bmi2.IsSupported && Fma.IsSupported) return "v3";
+        return Sse42.IsSupported ? "v2" : "v1";
+    }
 
     // The F and BW bits. Avx512F.IsSupported is false in the native binary, which is compiled for v3.
     private static bool HasAvx512() => Avx2.IsSupported && (~X86Base.CpuId(7, 0).Ebx & ((1 << 16) | (1 << 30))) == 0;

@@ -110,9 +110,11 @@ internal sealed class IngressListener(
         await running.Server.DisposeAsync();
     }
 
-    private static IPEndPoint? Parse(string address) =>
-        ushort.TryParse(address.TrimStart(':'), out var port) ? new(IPAddress.Any, port)
-        : IPEndPoint.TryParse(address, out var parsed) && address.EndsWith($":{parsed.Port}") ? parsed : null;
+    private static IPEndPoint? Parse(string address)
+    {
+        if (ushort.TryParse(address.TrimStart(':'), out var port)) return new(IPAddress.Any, port);
+        return IPEndPoint.TryParse(address, out var parsed) && address.EndsWith($":{parsed.Port}") ? parsed : null;
+    }
 
     private WebApplication Build(SharedListener transport)
     {

@@ -29,9 +29,7 @@ internal sealed record PodResponse(
         var headers = await pod.ReadHeadersAsync(cancellationToken);
         var encoding = headers.Get("Transfer-Encoding");
         var upgrade = headers.Get("Upgrade");
-        var declared = headers.Get("Content-Length") is null ? null : headers.Elements("Content-Length").Distinct()
-            .ToList() is [var only] && Number(only) is { } number ? (long?)number
-            : throw new InvalidDataException("the response has an invalid Content-Length");
+        var declared = ContentLengthOf(headers);
         if (encoding is not null && !HeaderList.Same(encoding, "chunked"))
         {
             throw new InvalidDataException("the response has a Transfer-Encoding other than chunked");
@@ -49,8 +47,10 @@ internal sealed record PodResponse(
         }
 
         var hasBody = method != "HEAD" && status is >= 200 and not (204 or 205 or 304);
-        return new((int)status, parts.ElementAtOrDefault(2) ?? "", headers,
-            !hasBody ? 0 : encoding is null ? declared : null, hasBody && encoding is not null, keepsAlive, upgrade);
+        var length = encoding is null ? declared : null;
+        var isChunked = hasBody && encoding is not null;
+        return new((int)status, parts.ElementAtOrDefault(2) ?? "", headers, hasBody ? length : 0, isChunked, keepsAlive,
+            upgrade);
     }
 
     /// <exception cref="InvalidDataException">A header has a control character.</exception>
@@ -77,4 +77,12 @@ internal sealed record PodResponse(
 
     private static long? Number(string digits) =>
         long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+
+    private static long? ContentLengthOf(HeaderList headers)
+    {
+        if (headers.Get("Content-Length") is null) return null;
+        var values = headers.Elements("Content-Length").Distinct().ToList();
+        if (values is [var only] && Number(only) is { } number) return number;
+        throw new InvalidDataException("the response has an invalid Content-Length");
+    }
 }

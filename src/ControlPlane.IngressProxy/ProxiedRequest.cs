@@ -85,16 +85,22 @@ internal sealed class ProxiedRequest
         }
 
         var start = target.IndexOfAny(['/', '?'], scheme + 3);
-        return start < 0 ? "/" : target[start] == '/' ? target[start..] : $"/{target[start..]}";
+        if (start < 0) return "/";
+        return target[start] == '/' ? target[start..] : $"/{target[start..]}";
     }
 
     // A tunnel to h2c would carry further requests past the routing table and the forwarded headers.
-    private string? UpgradeOf(HttpContext context) =>
-        context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect
-            ? HeaderList.Same(connect.Protocol ?? "", "websocket") ? "websocket" : null
-            : context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
-                && !Headers.Elements("Upgrade").Any(one => one.StartsWith("h2", StringComparison.OrdinalIgnoreCase))
-                ? Headers.Get("Upgrade") : null;
+    private string? UpgradeOf(HttpContext context)
+    {
+        if (context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect)
+        {
+            return HeaderList.Same(connect.Protocol ?? "", "websocket") ? "websocket" : null;
+        }
+
+        if (context.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true }) return null;
+        var isHttp2 = Headers.Elements("Upgrade").Any(one => one.StartsWith("h2", StringComparison.OrdinalIgnoreCase));
+        return isHttp2 ? null : Headers.Get("Upgrade");
+    }
 
     private void Validate(HttpRequest request)
     {

@@ -29,8 +29,13 @@ internal static class HeaderBlock
         for (var at = 0; at < block.Length;)
         {
             var first = block[at];
-            // An indexed field, a literal with indexing, a table size update, or a literal without indexing.
-            var prefixBits = first >= 0x80 ? 7 : first >= 0x40 ? 6 : first >= 0x20 ? 5 : 4;
+            var prefixBits = first switch
+            {
+                >= 0x80 => 7, // An indexed field.
+                >= 0x40 => 6, // A literal with indexing.
+                >= 0x20 => 5, // A table size update.
+                _ => 4, // A literal without indexing.
+            };
             if (!TryReadInteger(block, prefixBits, ref at, out var name)) return false;
             if (prefixBits is 7 or 5) continue;
             if (name == 0 && !TryReadString(block, ref at, out _, out _)) return false;

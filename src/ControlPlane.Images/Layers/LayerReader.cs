@@ -106,8 +106,8 @@ internal sealed class LayerReader(Stream archive)
                 .Where(pair => pair.Key.StartsWith(AttributePrefix, StringComparison.Ordinal))
                 .Select(pair => KeyValuePair.Create(pair.Key[AttributePrefix.Length..], pair.Value))],
         };
-        return kind != LayerEntryKind.File ? entry
-            : type == 'S' ? ReadGnuSparse(entry) : ReadPaxSparse(entry, extended);
+        if (kind != LayerEntryKind.File) return entry;
+        return type == 'S' ? ReadGnuSparse(entry) : ReadPaxSparse(entry, extended);
     }
 
     /// <summary>Reads an old GNU sparse entry, whose map is in the header and continues in extension blocks.</summary>
@@ -116,12 +116,18 @@ internal sealed class LayerReader(Stream archive)
         const int numberBytes = 12;
         var size = ReadNumber(483, numberBytes);
         var numbers = new List<long>();
-        for (var (at, end) = (386, 482); ; (at, end) = (0, 504))
+
+        // The map begins in the header. The byte after it says whether an extension block follows.
+        var at = 386;
+        var end = 482;
+        while (true)
         {
             for (; at < end && _block[at] != 0; at += numberBytes) numbers.Add(ReadNumber(at, numberBytes));
             if (_block[end] == 0) return WithMap(entry, numbers, size);
             if (numbers.Count > 2 * SparseMap.SegmentsMax) throw SparseMap.Invalid(entry.Name);
             if (archive.ReadAtLeast(_block, BlockBytes, throwOnEndOfStream: false) < BlockBytes) throw Truncated();
+            at = 0;
+            end = 504;
         }
     }
 
@@ -247,10 +253,13 @@ internal sealed class LayerReader(Stream archive)
     private static string? StringOf(Dictionary<string, byte[]> extended, string key) =>
         extended.TryGetValue(key, out var value) && value.Length > 0 ? Encoding.Latin1.GetString(value) : null;
 
-    private static long? NumberOf(Dictionary<string, byte[]> extended, string key) =>
-        StringOf(extended, key) is not { } text ? null
-            : long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number
+    private static long? NumberOf(Dictionary<string, byte[]> extended, string key)
+    {
+        if (StringOf(extended, key) is not { } text) return null;
+        return long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+            ? number
             : throw new InvalidDataException($"archive: {key} is \"{text}\", not a number");
+    }
 
     private static (long Seconds, int Nanoseconds)? TimeOf(Dictionary<string, byte[]> extended)
     {

@@ -76,7 +76,10 @@ internal sealed class ClusterRegistryHandler(ApiConnection cluster) : Delegating
 
     private HttpMessageInvoker NewInvoker() => new(HttpHandlers.Create(
         ClientTls.Of(cluster.Config), HttpHandlers.ProxyFor(cluster.Config.Servers), handler =>
-            (handler.ConnectTimeout, handler.PooledConnectionIdleTimeout) = (TimeSpan.FromSeconds(15), IdleTimeout)));
+        {
+            handler.ConnectTimeout = TimeSpan.FromSeconds(15);
+            handler.PooledConnectionIdleTimeout = IdleTimeout;
+        }));
 
     // This request needs a quorum, so it leaves the connection on a healthy server if there is one.
     private async Task FailOverAsync(CancellationToken cancellationToken)

@@ -64,9 +64,11 @@ public sealed class RegistryAddresses
     }
 
     // Use plain HTTP on loopback: the traffic cannot be intercepted, and such registries rarely have a certificate.
-    private static string DefaultOf(string registry) =>
-        registry == ImageReference.DockerHub ? "https://registry-1.docker.io"
-            : IsLoopback(registry) ? $"http://{registry}" : $"https://{registry}";
+    private static string DefaultOf(string registry)
+    {
+        if (registry == ImageReference.DockerHub) return "https://registry-1.docker.io";
+        return IsLoopback(registry) ? $"http://{registry}" : $"https://{registry}";
+    }
 
     private static bool IsLoopback(string registry) =>
         Uri.TryCreate($"http://{registry}", UriKind.Absolute, out var url) && (url.DnsSafeHost == "localhost"

@@ -222,8 +222,8 @@ internal sealed class NodeCredentials
             var trusted = new X509Certificate2Collection();
             trusted.ImportFromPem(Encoding.UTF8.GetString(
                 await anonymous.FetchAsync(HttpMethod.Get, "/cacerts", cancellationToken: cancellationToken)));
-            return trusted.All(one => one.Subject != present.Issuer) ? $"is from a retired CA. {remedy}"
-                : LeafPolicy.IsValidAt(present, _time.GetUtcNow()) ? null : $"is not valid today. {remedy}";
+            if (trusted.All(one => one.Subject != present.Issuer)) return $"is from a retired CA. {remedy}";
+            return LeafPolicy.IsValidAt(present, _time.GetUtcNow()) ? null : $"is not valid today. {remedy}";
         }
         catch (Exception outage) when (outage is IOException or ApiException or OperationCanceledException)
         {
