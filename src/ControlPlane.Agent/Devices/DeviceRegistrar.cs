@@ -4,11 +4,10 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Patches;
+using ControlPlane.Client;
 using ControlPlane.Platform;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
@@ -118,8 +117,8 @@ internal sealed class DeviceRegistrar(
         var status = new JsonObject();
         inventory.AddTo(status);
         if (JsonNode.DeepEquals(status, _reported)) return;
-        await client.PatchAsync(new(Node.Resource, null, node), "status", PatchKind.Merge,
-            JsonBytes.Of(new JsonObject { ["status"] = status }), WriteQuery.Default, stopping);
+        var patch = new JsonObject { ["status"] = status };
+        await client.MergePatchAsync(new(Node.Resource, null, node), patch, stopping, subresource: "status");
         _reported = status;
     }
 }

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Clients;
@@ -6,8 +5,8 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -126,7 +125,6 @@ internal sealed class LoadBalancerController(
         if (value == node.Metadata.Annotations?.GetValueOrDefault(ExposedStatus.NodeAnnotation)) return;
         var annotations = new JsonObject { [ExposedStatus.NodeAnnotation] = value };
         var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
-        await client.PatchAsync(_node, null, PatchKind.Merge, Encoding.UTF8.GetBytes(patch.ToJsonString()),
-            WriteQuery.Default, cancellationToken);
+        await client.MergePatchAsync(_node, patch, cancellationToken);
     }
 }

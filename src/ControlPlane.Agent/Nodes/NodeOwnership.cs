@@ -1,12 +1,11 @@
-using System.Text;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;
@@ -86,31 +85,16 @@ internal sealed class NodeOwnership(IResourceClient client, TimeProvider time, I
     private async Task TouchAsync(string node, CancellationToken cancellationToken)
     {
         var now = Timestamps.FormatMicro(time.GetUtcNow());
-        var patch = $$$$"""{"metadata":{"annotations":{"controlplane.dev/asked-at":"{{{{now}}}}"}}}""";
-        try
-        {
-            await client.PatchAsync(new(Lease.Resource, NodeStatusUpdater.LeaseNamespace, node), null, PatchKind.Merge,
-                Encoding.UTF8.GetBytes(patch), WriteQuery.Default, cancellationToken);
-        }
-        catch (ApiException rejection) when (rejection.IsNotFound)
-        {
-            // If the Lease was deleted, the leader requests a renewal anyway.
-            return;
-        }
+        var annotations = new JsonObject { ["controlplane.dev/asked-at"] = now };
+        var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
+        var lease = new ResourceKey(Lease.Resource, NodeStatusUpdater.LeaseNamespace, node);
+
+        // If the Lease was deleted, the leader requests a renewal anyway.
+        await client.MergePatchAsync(lease, patch, cancellationToken).OrNullIfNotFound();
     }
 
-    private async Task<LeaseSpec?> LeaseOfAsync(string node, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var key = new ResourceKey(Lease.Resource, NodeStatusUpdater.LeaseNamespace, node);
-            return (await client.GetAsync(key, cancellationToken)).As<Lease>().Spec;
-        }
-        catch (ApiException rejection) when (rejection.IsNotFound)
-        {
-            return null;
-        }
-    }
+    private async Task<LeaseSpec?> LeaseOfAsync(string node, CancellationToken cancellationToken) =>
+        (await client.FindAsync<Lease>(NodeStatusUpdater.LeaseNamespace, node, cancellationToken))?.Spec;
 }
 
 /// <summary>Another live agent is using this node name.</summary>

@@ -278,8 +278,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             // Use the checked resourceVersion as a precondition: if two agents claim a dead agent's node at once, one
             // gets a conflict and checks again.
             var patch = NodeDocument.OwnershipPatch(managed.Identity, _options.AgentId, known.ResourceVersion);
-            node = await _client.PatchAsync(KeyOf(managed), null, PatchKind.Merge, Bytes(patch), WriteQuery.Default,
-                cancellationToken);
+            node = await _client.MergePatchAsync(KeyOf(managed), patch, cancellationToken);
         }
 
         managed.Uid = node.Uid;
@@ -411,8 +410,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
         {
-            await _client.PatchAsync(key, null, PatchKind.Merge,
-                Bytes(new JsonObject { ["spec"] = spec.DeepClone() }), WriteQuery.Default, cancellationToken);
+            await _client.MergePatchAsync(key, new JsonObject { ["spec"] = spec.DeepClone() }, cancellationToken);
         }
 
         managed.LeaseSeconds = seconds;

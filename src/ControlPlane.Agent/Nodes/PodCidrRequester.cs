@@ -2,8 +2,8 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Events;
 using Microsoft.Extensions.Logging;
 
@@ -51,8 +51,7 @@ internal sealed class PodCidrRequester(IResourceClient client, TimeProvider time
     {
         try
         {
-            return (await client.PatchAsync(
-                key, null, PatchKind.Merge, "{}"u8.ToArray(), WriteQuery.Default, cancellationToken)).As<Node>();
+            return (await client.MergePatchAsync(key, patch: [], cancellationToken)).As<Node>();
         }
         catch (Exception failure) when (!cancellationToken.IsCancellationRequested
             && failure is ApiException or HttpRequestException or IOException or OperationCanceledException)

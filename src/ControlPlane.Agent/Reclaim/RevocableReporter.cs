@@ -1,11 +1,10 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Patches;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
@@ -68,8 +67,8 @@ internal sealed class RevocableReporter(
         var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
         try
         {
-            _node = (await client.PatchAsync(new(Node.Resource, null, nodeName), null, PatchKind.Merge,
-                JsonBytes.Of(patch), WriteQuery.Default, cancellationToken)).As<Node>();
+            var patched = await client.MergePatchAsync(new(Node.Resource, null, nodeName), patch, cancellationToken);
+            _node = patched.As<Node>();
             _reported = offer;
             _reportedAt = time.GetTimestamp();
         }

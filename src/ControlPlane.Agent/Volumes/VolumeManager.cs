@@ -1,12 +1,12 @@
-using System.Text;
+using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
@@ -137,10 +137,11 @@ internal sealed class VolumeManager : IAgentComponent
         }
     }
 
-    private Task SetReasonAsync(ResourceObject volume, string reason, CancellationToken cancellationToken) =>
-        _client.PatchAsync(volume.Key, "status", PatchKind.Merge,
-            Encoding.UTF8.GetBytes($$$"""{"status":{"reason":"{{{reason}}}"}}"""), WriteQuery.Default,
-            cancellationToken);
+    private Task SetReasonAsync(ResourceObject volume, string reason, CancellationToken cancellationToken)
+    {
+        var patch = new JsonObject { ["status"] = new JsonObject { ["reason"] = reason } };
+        return _client.MergePatchAsync(volume.Key, patch, cancellationToken, subresource: "status");
+    }
 
     // Never deletes them: a restored cluster has forgotten the volumes that are newer than its backup.
     private async Task ReportOrphansAsync(
@@ -167,6 +168,6 @@ internal sealed class VolumeManager : IAgentComponent
     // Never delete the data of a bound volume, or of one whose reclaim policy is not Delete.
     private bool IsToBeRemoved(PersistentVolume volume) =>
         volume.Metadata.IsBeingDeleted && volume.LocalNode is { } node && _nodes.Contains(node)
-            && volume.Status.Phase != "Bound" && volume.Status.Reason != PersistentVolume.DirectoryRemoved
+            && volume.Status.Phase != VolumePhase.Bound && volume.Status.Reason != PersistentVolume.DirectoryRemoved
             && volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
 }

@@ -128,9 +128,8 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
         }
 
         var annotations = new JsonObject { [IdAnnotation] = IdsOf(drivers) };
-        await api.PatchAsync(api.NodeKey, null,
-            new() { ["metadata"] = new JsonObject { ["labels"] = labels, ["annotations"] = annotations } },
-            cancellationToken);
+        var metadata = new JsonObject { ["labels"] = labels, ["annotations"] = annotations };
+        await api.MergePatchAsync(api.NodeKey, new JsonObject { ["metadata"] = metadata }, cancellationToken);
 
         var key = new ResourceKey(CsiKinds.Nodes, null, api.NodeName);
         var entries = drivers.ConvertAll(EntryOf);
@@ -143,8 +142,8 @@ internal sealed class CsiRegistry(StorageApi api, TimeProvider time) : IPluginHa
         // Entries are immutable, so one that has changed is removed first.
         var kept = entries.FindAll(
             entry => stored.Items("spec", "drivers").Any(known => JsonNode.DeepEquals(known, entry)));
-        await api.PatchAsync(key, null, DocumentOf(node, kept), cancellationToken);
-        if (kept.Count < entries.Count) await api.PatchAsync(key, null, DocumentOf(node, entries), cancellationToken);
+        await api.MergePatchAsync(key, DocumentOf(node, kept), cancellationToken);
+        if (kept.Count < entries.Count) await api.MergePatchAsync(key, DocumentOf(node, entries), cancellationToken);
     }
 
     private JsonObject DocumentOf(JsonObject node, List<JsonNode> entries) => new()

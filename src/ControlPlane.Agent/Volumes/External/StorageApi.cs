@@ -2,16 +2,18 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Volumes.External;
 
-/// <summary>The API requests for CSI volumes. Nothing is cached, and a silent server causes a timeout.</summary>
+/// <summary>
+/// The API requests for CSI volumes. They bypass caches, because a stale attachment could let two nodes write to one
+/// disk (ADR 142). Each has a timeout, so that a silent server does not block a volume's worker.
+/// </summary>
 internal sealed class StorageApi(IResourceClient client, string node, TimeProvider time)
 {
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(10);
@@ -23,17 +25,8 @@ internal sealed class StorageApi(IResourceClient client, string node, TimeProvid
     public async Task<JsonObject> GetNodeAsync(CancellationToken cancellationToken) =>
         (await SendAsync(limit => client.GetAsync(NodeKey, limit), cancellationToken)).ToDocument();
 
-    public async Task<ResourceObject?> FindAsync(ResourceKey key, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await SendAsync(limit => client.GetAsync(key, limit), cancellationToken);
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return null;
-        }
-    }
+    public Task<ResourceObject?> FindAsync(ResourceKey key, CancellationToken cancellationToken) =>
+        SendAsync(limit => client.FindAsync(key, limit), cancellationToken);
 
     /// <summary>Reads an object that the agent may read because of a pod, which can be in another namespace.</summary>
     public async Task<JsonObject> GetForAsync(Pod pod, ResourceKey key, CancellationToken cancellationToken)
@@ -56,21 +49,19 @@ internal sealed class StorageApi(IResourceClient client, string node, TimeProvid
         SendAsync(limit => client.CreateAsync(resource, null, JsonBytes.Of(document), WriteQuery.Default, limit),
             cancellationToken);
 
-    public Task PatchAsync(ResourceKey key, string? part, JsonObject patch, CancellationToken cancellationToken) =>
-        SendAsync(
-            limit => client.PatchAsync(key, part, PatchKind.Merge, JsonBytes.Of(patch), WriteQuery.Default, limit),
-            cancellationToken);
+    public Task MergePatchAsync(ResourceKey key, JsonObject patch, CancellationToken cancellationToken) =>
+        SendAsync(limit => client.MergePatchAsync(key, patch, limit), cancellationToken);
 
     /// <summary>Patches a status, unless the object has changed since it was read.</summary>
     public Task PatchStatusAsync(
         ResourceKey key, JsonObject read, JsonObject status, CancellationToken cancellationToken)
     {
         var metadata = new JsonObject { ["resourceVersion"] = read.Text("metadata", "resourceVersion") };
-        return PatchAsync(key, "status", new() { ["metadata"] = metadata, ["status"] = status }, cancellationToken);
+        var patch = new JsonObject { ["metadata"] = metadata, ["status"] = status };
+        return SendAsync(limit => client.MergePatchAsync(key, patch, limit, subresource: "status"), cancellationToken);
     }
 
-    private async Task<ResourceObject> SendAsync(
-        Func<CancellationToken, Task<ResourceObject>> request, CancellationToken cancellationToken)
+    private async Task<T> SendAsync<T>(Func<CancellationToken, Task<T>> request, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(RequestTimeout, time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
