@@ -27,6 +27,10 @@ public static class ApiErrors
         return new(new ApiStatus(403, "Forbidden", $"{subject} is forbidden: {detail}", Details(resource, name)));
     }
 
+    /// <summary>403 from authorization, which runs before the resource is known to exist.</summary>
+    internal static ApiException Denied(string message, string group, string? resource, string? name) =>
+        new(new ApiStatus(403, "Forbidden", message, new ApiStatusDetails(name, group, resource, null, [])));
+
     /// <summary>403: a non-resource request is not allowed.</summary>
     public static ApiException ForbiddenPath(string detail) =>
         new(new ApiStatus(403, "Forbidden", $"forbidden: {detail}", NoDetails));
@@ -150,6 +154,13 @@ public static class ApiErrors
 
     /// <summary>500: an unexpected server error.</summary>
     public static ApiException Internal(string message) => new(new ApiStatus(500, "InternalError", message));
+
+    /// <summary>500 in kube-apiserver's words, followed by the remedy: a webhook could not be called.</summary>
+    internal static ApiException WebhookFailed(string cause, string remedy)
+    {
+        var details = new ApiStatusDetails(null, null, null, null, [new("", "", cause)]);
+        return new(new ApiStatus(500, "InternalError", $"Internal error occurred: {cause}; {remedy}", details));
+    }
 
     /// <summary>
     /// 500: the <c>resourceVersion</c> parameter is not a number. Kubernetes returns 500 with an empty reason here,

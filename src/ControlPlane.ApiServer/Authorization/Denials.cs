@@ -22,11 +22,9 @@ public static partial class Denials
         if (!request.IsResource) return ApiErrors.ForbiddenPath($"{who} path \"{request.Path}\"{remedy}");
         var subject = request.Name is null ? QualifiedName(request) : $"{QualifiedName(request)} \"{request.Name}\"";
         var scope = request.Namespace is null ? "at the cluster scope" : $"in the namespace \"{request.Namespace}\"";
-        return new(new ApiStatus(
-            403, "Forbidden",
-            $"{subject} is forbidden: {who} resource \"{request.ResourcePath}\" in API group \"{request.Group}\""
-                + $" {scope}{remedy}",
-            new ApiStatusDetails(request.Name, request.Group, request.Resource, null, [])));
+        var target = $"resource \"{request.ResourcePath}\" in API group \"{request.Group}\"";
+        var message = $"{subject} is forbidden: {who} {target} {scope}{remedy}";
+        return ApiErrors.Denied(message, request.Group, request.Resource, request.Name);
     }
 
     private static string RemedyFor(Caller caller, in AccessRequest request)

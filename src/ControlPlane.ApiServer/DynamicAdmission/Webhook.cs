@@ -40,11 +40,12 @@ internal sealed class Webhook(ResourceDescriptor resource, string configuration,
     /// <summary>The configuration as kubectl names it.</summary>
     public string Owner => $"{resource.Singular} {configuration}";
 
-    /// <summary>Returns a 500 in kube-apiserver's words, followed by the remedy.</summary>
-    public ApiException Failure(string cause) => new(new ApiStatus(
-        500, "InternalError",
-        $"Internal error occurred: {cause}; " + (Backend.Plugin is { } plugin
+    /// <summary>Returns the error for a failed call, with the remedy for this webhook.</summary>
+    public ApiException Failure(string cause)
+    {
+        var remedy = Backend.Plugin is { } plugin
             ? $"see: controlplane plugin describe {plugin}"
-            : $"repair the webhook, or remove it with: kubectl delete {Owner}"),
-        new ApiStatusDetails(null, null, null, null, [new("", "", cause)])));
+            : $"repair the webhook, or remove it with: kubectl delete {Owner}";
+        return ApiErrors.WebhookFailed(cause, remedy);
+    }
 }
