@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance;
 

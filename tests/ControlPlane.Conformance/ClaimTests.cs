@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance;
 
 /// <summary>The lifecycle of a claim and its local volume, through kubectl.</summary>

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance;
 

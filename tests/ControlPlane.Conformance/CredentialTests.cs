@@ -3,7 +3,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Conformance.Etcd;
 using ControlPlane.Harness;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 
 namespace ControlPlane.Conformance;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 
 namespace ControlPlane.Conformance;
 

@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance;
 
 /// <summary>Creates, scales, updates, inspects and rolls back a Deployment with kubectl.</summary>

@@ -1,6 +1,6 @@
 using System.Formats.Tar;
 using System.Text.Json.Nodes;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance;
 

@@ -1,7 +1,7 @@
 using System.Formats.Tar;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance;
 

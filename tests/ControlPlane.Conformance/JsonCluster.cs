@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 

@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance;
 
 /// <summary>Exercises each everyday verb once with unmodified kubectl.</summary>

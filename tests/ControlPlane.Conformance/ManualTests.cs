@@ -1,8 +1,7 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance;
 

@@ -3,7 +3,6 @@ using System.Text;
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Differential;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance;
 

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Harness;
 using k8s;
 using k8s.Models;
 using Microsoft.AspNetCore.Builder;

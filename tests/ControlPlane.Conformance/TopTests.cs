@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance;
 
 /// <summary>Tests pod and node metrics end to end, from the processes to <c>kubectl top</c>.</summary>

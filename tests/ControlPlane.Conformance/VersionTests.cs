@@ -1,5 +1,4 @@
 using ControlPlane.Harness;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 

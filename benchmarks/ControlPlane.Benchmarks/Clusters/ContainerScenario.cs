@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Benchmarks.Clusters;
 

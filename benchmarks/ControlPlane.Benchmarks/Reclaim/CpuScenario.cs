@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json;
 using ControlPlane.Api.Wire;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Benchmarks.Reclaim;
 

@@ -4,7 +4,7 @@ using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Benchmarks.Clusters;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Benchmarks.Reclaim;
 

@@ -1,6 +1,5 @@
 using ControlPlane.Conformance.Differential;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance.Charts;
 

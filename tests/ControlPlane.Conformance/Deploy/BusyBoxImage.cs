@@ -1,5 +1,5 @@
 using System.Formats.Tar;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Deploy;
 

@@ -1,7 +1,8 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Backends;
 
 namespace ControlPlane.Conformance.Differential;
 

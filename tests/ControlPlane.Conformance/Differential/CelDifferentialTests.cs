@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Differential;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Documents;
-using ControlPlane.Tests.Agent.Devices;
+using ControlPlane.Harness.Devices;
 
 namespace ControlPlane.Conformance.Differential;
 

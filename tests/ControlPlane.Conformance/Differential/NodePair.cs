@@ -2,7 +2,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Differential;
 

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 
 namespace ControlPlane.Conformance.Differential;
 

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Backends;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Conformance.Differential;

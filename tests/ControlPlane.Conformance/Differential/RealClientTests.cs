@@ -1,6 +1,6 @@
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Differential;
 

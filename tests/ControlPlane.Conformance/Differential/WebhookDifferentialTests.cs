@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Documents;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Backends;
 
 namespace ControlPlane.Conformance.Differential;
 

@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance.Etcd;
 
 /// <summary>

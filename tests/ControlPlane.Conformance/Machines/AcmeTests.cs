@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Documents;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -1,6 +1,6 @@
 using ControlPlane.Agent.Devices;
-using ControlPlane.Tests.Agent.Devices;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Devices;
+using ControlPlane.Harness.Images;
 using Grpc.Core;
 
 namespace ControlPlane.Conformance.Machines;

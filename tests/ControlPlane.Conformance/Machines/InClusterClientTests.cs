@@ -2,7 +2,8 @@ using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Differential;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -1,7 +1,7 @@
 using System.Formats.Tar;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -3,8 +3,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
 using ControlPlane.Server.Security;
-using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 

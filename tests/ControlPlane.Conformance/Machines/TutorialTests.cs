@@ -1,5 +1,6 @@
 using System.Diagnostics;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Machines;
 

@@ -5,7 +5,6 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance.Monitoring;
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Conformance.Monitoring;
 

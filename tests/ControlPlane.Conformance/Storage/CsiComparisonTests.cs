@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Differential;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Storage;
 

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Machines;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Storage;
 

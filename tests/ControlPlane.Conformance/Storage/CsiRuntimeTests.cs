@@ -1,6 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Machines;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Storage;
 

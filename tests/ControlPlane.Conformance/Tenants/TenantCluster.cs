@@ -1,5 +1,5 @@
 using ControlPlane.Conformance.Machines;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Tenants;
 

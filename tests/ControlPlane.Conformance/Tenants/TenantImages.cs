@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Tenants;
 

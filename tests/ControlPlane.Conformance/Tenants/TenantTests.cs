@@ -1,5 +1,5 @@
 using System.Globalization;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Tenants;
 

@@ -19,7 +19,6 @@ using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.Watches;
-using ControlPlane.Tests.Scenarios;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Simulation.ControlPlanes;

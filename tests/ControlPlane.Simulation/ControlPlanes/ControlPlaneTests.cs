@@ -1,6 +1,5 @@
+using ControlPlane.Harness;
 using ControlPlane.Simulation.Mutants;
-using ControlPlane.Tests.Architecture;
-using ControlPlane.Tests.Scenarios;
 using Xunit;
 
 namespace ControlPlane.Simulation.ControlPlanes;

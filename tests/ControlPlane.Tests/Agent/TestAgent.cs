@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Harness;
@@ -92,18 +91,7 @@ internal sealed class TestAgent : IAsyncDisposable
     }
 
     public static Task UntilAsync(Func<bool> holds, Func<string> dump) =>
-        PollAsync(() => Task.FromResult(holds()), dump, WaitTimeout);
-
-    /// <summary>Polls until a condition holds. On timeout, fails with the result of <paramref name="dump"/>.</summary>
-    public static async Task PollAsync(Func<Task<bool>> holds, Func<string> dump, TimeSpan timeout)
-    {
-        var waited = Stopwatch.StartNew();
-        while (!await holds())
-        {
-            Assert.True(waited.Elapsed < timeout, $"timed out: {dump()}");
-            await Task.Delay(10);
-        }
-    }
+        Eventually.UntilAsync(holds, dump, WaitTimeout);
 
     /// <summary>Returns the output of one container run.</summary>
     public string Log(string pod, int attempt = 0, string container = "main")

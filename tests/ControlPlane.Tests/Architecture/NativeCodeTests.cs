@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Reflection.Metadata;
 using System.Text.RegularExpressions;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Architecture;
 

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Architecture;
 
@@ -27,10 +28,10 @@ public sealed partial class TidyTests
     [Fact]
     public void Tests_wait_for_states_and_never_for_durations()
     {
-        // The first two are the helpers that poll for a state. The nemesis injects faults of a given duration.
+        // The first polls for a state. The nemesis injects faults of a given duration.
         string[] exempt =
         [
-            "tests/ControlPlane.Conformance/Eventually.cs", "tests/ControlPlane.Tests/Agent/TestAgent.cs",
+            "tests/ControlPlane.Harness/Eventually.cs",
             "tests/ControlPlane.Nemesis/", "tests/ControlPlane.Tests/Architecture/TidyTests.cs",
         ];
         var waits = Lines(".cs")

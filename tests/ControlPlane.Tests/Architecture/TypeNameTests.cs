@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Architecture;
 

@@ -1,6 +1,6 @@
 using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
 using ControlPlane.Server.Backups;
-using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Tests.Backups;
 

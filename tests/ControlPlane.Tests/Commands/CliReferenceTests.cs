@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Commands;
 

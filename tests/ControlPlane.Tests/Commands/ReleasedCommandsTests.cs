@@ -1,6 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Commands;
 

@@ -35,7 +35,6 @@ using ControlPlane.Controllers.Services;
 using ControlPlane.Controllers.StatefulSets;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
-using ControlPlane.Tests.Scenarios;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Controllers;

@@ -7,9 +7,9 @@ using ControlPlane.Api.Expressions;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Spdy;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Harness;
 using ControlPlane.Images.Layers;
 using ControlPlane.Tests.ApiServer.Spdy;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Fuzzing;
 

@@ -7,7 +7,6 @@ using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Importing;
 using ControlPlane.Importing.Sources;
-using ControlPlane.Tests.Architecture;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Importing;

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -52,11 +51,7 @@ public sealed class CertificateRenewalTests : IDisposable
         await using var tasks = new TaskSupervisor(logger, _time);
         new CertificateRenewal(identity, _time, logger).Start(tasks);
         _time.Advance(TimeSpan.FromDays(Days));
-        for (var clock = Stopwatch.StartNew(); identity.Certificate.Current == old
-            && clock.Elapsed < ServerFixture.Deadline;)
-        {
-            await Task.Yield();
-        }
+        await Eventually.UntilAsync(() => identity.Certificate.Current != old, () => "the certificate is not renewed");
 
         foreach (var port in ports)
         {

@@ -1,10 +1,11 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using static ControlPlane.Tests.Agent.Images.TestImage;
+using static ControlPlane.Harness.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -5,8 +5,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
 using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
-using static ControlPlane.Tests.Agent.Images.TestImage;
+using static ControlPlane.Harness.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 

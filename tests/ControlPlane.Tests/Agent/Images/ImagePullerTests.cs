@@ -5,9 +5,10 @@ using ControlPlane.Agent;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
-using static ControlPlane.Tests.Agent.Images.TestImage;
+using static ControlPlane.Harness.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -3,8 +3,9 @@ using System.Formats.Tar;
 using System.Text;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images.Layers;
-using static ControlPlane.Tests.Agent.Images.TestImage;
+using static ControlPlane.Harness.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -3,6 +3,7 @@ using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Time.Testing;

@@ -1,8 +1,9 @@
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using Microsoft.AspNetCore.Http;
-using static ControlPlane.Tests.Agent.Images.TestImage;
+using static ControlPlane.Harness.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -8,6 +8,7 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Harness;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Time.Testing;
@@ -65,7 +66,7 @@ internal sealed class PullRig : IAsyncDisposable
     public async Task<StoredImage?> PollAsync(Pod pod, Func<ImageMissingException, bool> stop)
     {
         StoredImage? image = null;
-        await TestAgent.PollAsync(IsDoneAsync, () => "the image is still being pulled", TimeSpan.FromMinutes(1));
+        await Eventually.UntilAsync(IsDoneAsync, () => "the image is still being pulled", TimeSpan.FromMinutes(1));
         return image;
 
         async Task<bool> IsDoneAsync()

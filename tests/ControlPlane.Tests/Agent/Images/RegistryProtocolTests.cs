@@ -1,8 +1,9 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
-using static ControlPlane.Tests.Agent.Images.TestImage;
+using static ControlPlane.Harness.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using static ControlPlane.Tests.ApiServer.Writes.TestPipeline;
@@ -80,7 +81,7 @@ public sealed class HealthCheckPortTests : IDisposable
         _data.Delete(recursive: true);
     }
 
-    private Task UntilAsync(string expected) => TestAgent.PollAsync(
+    private Task UntilAsync(string expected) => Eventually.UntilAsync(
         async () => await CheckAsync() == expected, () => $"expected {expected}", TimeSpan.FromSeconds(30));
 
     private async Task<string> CheckAsync()

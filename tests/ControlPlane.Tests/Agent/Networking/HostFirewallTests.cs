@@ -3,7 +3,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Agent.Networking;
 

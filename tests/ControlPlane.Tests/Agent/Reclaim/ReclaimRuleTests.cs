@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Controllers.Jobs;
+using ControlPlane.Harness;
 using ControlPlane.Platform;
 using ControlPlane.Tests.Agent.Usage;
 using ControlPlane.Tests.Controllers.Scheduling;
@@ -108,7 +109,7 @@ public sealed class ReclaimRuleTests
         (Task, RevocableCapacity?) ReadOffer() => firstEviction.Task.IsCompleted
             ? (nextEviction.Task, null) : (firstEviction.Task, new RevocableCapacity(900, 0, time.GetUtcNow()));
 
-        Task UntilReportedAsync(long? milli) => TestAgent.PollAsync(
+        Task UntilReportedAsync(long? milli) => Eventually.UntilAsync(
             async () => await ReportAsync(1000) == milli, () => "the switch is seen", TimeSpan.FromSeconds(20));
 
         async Task<long?> ReportAsync(long milli)

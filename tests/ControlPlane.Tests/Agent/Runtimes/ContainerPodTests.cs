@@ -9,7 +9,7 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Wire;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Streams;
 using ControlPlane.Tests.Controllers.Scheduling;
 using static ControlPlane.Tests.Agent.TestAgent;

@@ -2,7 +2,7 @@ using System.Formats.Tar;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 

@@ -10,7 +10,7 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Runtimes;

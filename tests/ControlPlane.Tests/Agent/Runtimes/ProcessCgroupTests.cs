@@ -1,5 +1,5 @@
 using ControlPlane.Api.Documents;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Runtimes;

@@ -3,7 +3,7 @@ using ControlPlane.Agent;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 

@@ -1,7 +1,7 @@
 using ControlPlane.Agent;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 

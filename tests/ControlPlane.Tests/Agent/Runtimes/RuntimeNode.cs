@@ -6,7 +6,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Streams;
 
 namespace ControlPlane.Tests.Agent.Runtimes;

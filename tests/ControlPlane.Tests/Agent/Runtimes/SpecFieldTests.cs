@@ -8,7 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Wire;
-using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Streams;
 
 namespace ControlPlane.Tests.Agent.Runtimes;

@@ -1,7 +1,6 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Harness;
-using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 

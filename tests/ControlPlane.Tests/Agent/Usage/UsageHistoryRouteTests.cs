@@ -2,6 +2,7 @@ using System.Net.WebSockets;
 using ControlPlane.Agent;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.ApiServer.Authorization;
 
@@ -57,7 +58,7 @@ public sealed class UsageHistoryRouteTests(ServerFixture server) : IClassFixture
         var hosts = await server.Host.UsageHistory.ReadAsync(new() { OfNodes = true }, default);
         Assert.Null(Assert.Single(hosts.Series).Pod);
 
-        Task UntilRecordedAsync() => TestAgent.PollAsync(
+        Task UntilRecordedAsync() => Eventually.UntilAsync(
             async () => (await server.Host.UsageHistory.ReadAsync(new(), default)).Series is [var series]
                 && series.Samples.Any(
                     one => one is { CpuMilli: > 0 and < 1200, MemoryBytes: > 40 << 20 and < 60 << 20 }),

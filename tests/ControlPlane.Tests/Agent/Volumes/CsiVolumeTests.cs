@@ -10,7 +10,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Tests.Agent.Devices;
+using ControlPlane.Harness.Devices;
 using ControlPlane.Tests.Agent.Plugins;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.Controllers.PersistentVolumes;

@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Api.Errors;
 

@@ -8,7 +8,7 @@ using System.Xml.Linq;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Views;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Api.Facts;
 

@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Facts;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Api.Facts;
 

@@ -6,7 +6,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Api.Kinds;
 

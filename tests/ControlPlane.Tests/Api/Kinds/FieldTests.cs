@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Api.Kinds;
 

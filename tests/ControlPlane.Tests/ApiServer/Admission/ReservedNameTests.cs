@@ -12,8 +12,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Writes;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Writes;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.ApiServer.Admission;
 

@@ -2,8 +2,8 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Authorization;
-using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.ApiServer.Admission;
 

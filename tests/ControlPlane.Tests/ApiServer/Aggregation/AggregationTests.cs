@@ -10,6 +10,7 @@ using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.Harness.Backends;
 using ControlPlane.Replica;
 using ControlPlane.Tests.ApiServer.Backends;
 using ControlPlane.Tests.ApiServer.Writes;

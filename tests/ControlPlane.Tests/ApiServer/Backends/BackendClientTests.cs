@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
 

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Patches;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Clients;
 
@@ -50,18 +51,17 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
         await server.CreateConfigMapAsync(@namespace, "other");
         var version = (await client.GetAsync(new(ConfigMap.Resource, @namespace, "other"), stop.Token)).ResourceVersion;
 
-        while (true)
+        await Eventually.UntilAsync(() =>
         {
-            stop.Token.ThrowIfCancellationRequested();
             if (next.IsCompleted)
             {
-                if (events.Current.Revision >= version) break;
+                if (events.Current.Revision >= version) return true;
                 next = events.MoveNextAsync().AsTask();
             }
 
             Assert.True(client.AskForBookmark(Secret.Resource));
-            await Task.Yield();
-        }
+            return false;
+        }, () => $"no event at revision {version}");
 
         Assert.Equal(WatchEventType.Bookmark, events.Current.Type);
     }

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 using ControlPlane.Tests.ApiServer.Watches;
 using ControlPlane.Tests.ApiServer.Writes;
 using Microsoft.AspNetCore.Http;

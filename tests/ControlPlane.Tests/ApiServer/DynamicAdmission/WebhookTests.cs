@@ -13,7 +13,7 @@ using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.DynamicAdmission;
 using ControlPlane.ApiServer.Hosting;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 using ControlPlane.Tests.ApiServer.Writes;
 
 namespace ControlPlane.Tests.ApiServer.DynamicAdmission;

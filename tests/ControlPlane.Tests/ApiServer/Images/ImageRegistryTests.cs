@@ -2,9 +2,9 @@ using System.Net.Sockets;
 using System.Text;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Replica;
-using ControlPlane.Tests.Agent.Images;
 using ControlPlane.Tests.ApiServer.Authorization;
 
 namespace ControlPlane.Tests.ApiServer.Images;

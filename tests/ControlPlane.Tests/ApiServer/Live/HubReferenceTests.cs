@@ -1,6 +1,6 @@
 using System.Reflection;
 using ControlPlane.ApiServer.Live;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 using MessagePack;
 
 namespace ControlPlane.Tests.ApiServer.Live;

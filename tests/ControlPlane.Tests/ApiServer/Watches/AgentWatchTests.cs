@@ -13,6 +13,7 @@ using ControlPlane.ApiServer.Watches;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
+using ControlPlane.Harness;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -326,12 +327,8 @@ public sealed class AgentWatchTests : IAsyncLifetime
     private async Task<List<(WatchEventType, long)>> ReadAsync(WatchCursor cursor)
     {
         var changes = new List<SelectedChange>();
-        while (cursor.Revision < Revision)
-        {
-            _timeout.Token.ThrowIfCancellationRequested();
-            await Task.Yield();
-            cursor.Read(changes, countMax: 16);
-        }
+        await Eventually.StepUntilAsync(() => cursor.Read(changes, countMax: 16), () => cursor.Revision >= Revision,
+            () => $"the cursor is at {cursor.Revision} of {Revision}");
 
         return changes.ConvertAll(change => (change.Type, change.Revision));
     }

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
@@ -205,13 +206,6 @@ public sealed class WatchCursorTests
         await store.ProposeAsync(new Transaction([], [put], []), CancellationToken.None);
     }
 
-    private static async Task ProcessedAsync(WatchFeeds feeds, long revision)
-    {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
-        while (feeds.Processed < revision)
-        {
-            deadline.Token.ThrowIfCancellationRequested();
-            await Task.Yield();
-        }
-    }
+    private static Task ProcessedAsync(WatchFeeds feeds, long revision) =>
+        Eventually.UntilAsync(() => feeds.Processed >= revision, () => $"processed {feeds.Processed} of {revision}");
 }

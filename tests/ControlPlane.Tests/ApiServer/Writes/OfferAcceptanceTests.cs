@@ -8,7 +8,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Tests.ApiServer.Backends;
+using ControlPlane.Harness.Backends;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 

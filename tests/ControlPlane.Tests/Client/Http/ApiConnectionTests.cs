@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Client.Http;
@@ -138,13 +139,8 @@ public sealed class ApiConnectionTests
 
     private async Task AdvanceUntil(Task task)
     {
-        var deadline = Environment.TickCount64 + 10_000;
-        while (!task.IsCompleted)
-        {
-            Assert.True(Environment.TickCount64 < deadline, $"asked so far: {string.Join(", ", _servers.Requests)}");
-            _time.Advance(TimeSpan.FromMilliseconds(100));
-            await Task.Yield();
-        }
+        await Eventually.StepUntilAsync(() => _time.Advance(TimeSpan.FromMilliseconds(100)), () => task.IsCompleted,
+            () => $"requested so far: {string.Join(", ", _servers.Requests)}");
 
         await task;
     }

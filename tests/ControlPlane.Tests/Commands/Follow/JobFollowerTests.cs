@@ -11,6 +11,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands.Follow;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Commands.Follow;
@@ -184,19 +185,11 @@ public sealed class JobFollowerTests : IDisposable
             }
         }
 
-        public async Task Until(string text)
-        {
-            var deadline = Environment.TickCount64 + (long)Deadline.TotalMilliseconds;
-            while (!Lines()
-                .Any(line => line.Contains(text, StringComparison.Ordinal)
-                    || line.Replace("  ", " ", StringComparison.Ordinal)
-                    .Contains(text.Replace("  ", " ", StringComparison.Ordinal), StringComparison.Ordinal)))
-            {
-                Assert.True(Environment.TickCount64 < deadline,
-                    $"\"{text}\" was not said; so far:\n{string.Join('\n', Lines())}");
-                await Task.Yield();
-            }
-        }
+        public Task Until(string text) => Eventually.UntilAsync(
+            () => Lines().Any(line => line.Contains(text) || Narrowed(line).Contains(Narrowed(text))),
+            () => $"\"{text}\" was not printed; so far:\n{string.Join('\n', Lines())}", Deadline);
+
+        private static string Narrowed(string text) => text.Replace("  ", " ", StringComparison.Ordinal);
     }
 
     /// <summary>A log source that tests write to.</summary>

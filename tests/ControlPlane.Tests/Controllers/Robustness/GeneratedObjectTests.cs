@@ -20,7 +20,6 @@ using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent;
-using ControlPlane.Tests.Architecture;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 
@@ -224,11 +223,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
             foreach (var informer in _informers.All) await informer.CatchUpAsync(revision, deadline.Token);
             foreach (var worker in _controllers.OfType<IQueueWorker>())
             {
-                while (!worker.IsIdle)
-                {
-                    deadline.Token.ThrowIfCancellationRequested();
-                    await Task.Yield();
-                }
+                await Eventually.UntilAsync(() => worker.IsIdle, () => $"{worker} is still busy");
             }
         }
 

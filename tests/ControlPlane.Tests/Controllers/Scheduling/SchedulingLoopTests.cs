@@ -12,6 +12,7 @@ using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -370,16 +371,8 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         _api.Until(() => RequestCount(words) >= count ? "" : null, $"asked: {words}");
 
     /// <summary>Advances the clock by one retry interval at a time until a condition holds.</summary>
-    private async Task AdvanceUntil(Func<bool> holds)
-    {
-        using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!holds())
-        {
-            if (deadline.IsCancellationRequested) throw new TimeoutException($"it did not come true; there is:\n{_api.Dump()}");
-            _time.Advance(TimeSpan.FromMilliseconds(250));
-            await Task.Yield();
-        }
-    }
+    private Task AdvanceUntil(Func<bool> holds) =>
+        Eventually.StepUntilAsync(() => _time.Advance(TimeSpan.FromMilliseconds(250)), holds, () => _api.Dump());
 
     private int RequestCount(string words) =>
         _api.AttemptedWrites.Count(asked => asked.StartsWith(words, StringComparison.Ordinal));

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
@@ -6,6 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Etcd.Protocol;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -76,11 +76,8 @@ public sealed class PortTests
         await socket.GetStream().WriteAsync(Encoding.ASCII.GetBytes(opening));
         var closed = EndAsync(socket.GetStream());
         // The server may accept the connection only after some of that time has passed.
-        for (var clock = Stopwatch.StartNew(); !closed.IsCompleted && clock.Elapsed < Deadline; await Task.Yield())
-        {
-            time.Advance(TimeSpan.FromSeconds(1));
-        }
-
+        await Eventually.StepUntilAsync(
+            () => time.Advance(TimeSpan.FromSeconds(1)), () => closed.IsCompleted, () => "the connection is open");
         Assert.True(closed.IsCompletedSuccessfully);
 
         static async Task EndAsync(NetworkStream stream)

@@ -1,11 +1,11 @@
 using System.Text;
+using ControlPlane.Harness;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Raft.Messages;
 using ControlPlane.Raft.Steps;
-using ControlPlane.Tests.Scenarios;
 
 namespace ControlPlane.Tests.Raft.Scenarios;
 

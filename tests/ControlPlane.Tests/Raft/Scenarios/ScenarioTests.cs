@@ -1,5 +1,4 @@
-using ControlPlane.Tests.Architecture;
-using ControlPlane.Tests.Scenarios;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Raft.Scenarios;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
@@ -154,20 +153,8 @@ internal sealed class HostGroup : IAsyncDisposable
         return leader;
     }
 
-    public async Task UntilAsync(string what, Func<bool> isReached)
-    {
-        var clock = Stopwatch.StartNew();
-        while (!isReached())
-        {
-            if (clock.Elapsed > Deadline) throw new TimeoutException($"waited for {what}:\n{Dump()}");
-            await Task.Yield();
-            // Members that are still joining have no host yet. With none, the loop just polls.
-            List<Task> changes = [
-                .. _hosts.Where(host => host is not null)
-                    .Select(host => host!.WaitForChangeAsync(host.Latest.Revision, TimeLimit()).AsTask())];
-            if (changes.Count > 0) await Task.WhenAny(changes);
-        }
-    }
+    public Task UntilAsync(string what, Func<bool> isReached) =>
+        Eventually.UntilAsync(isReached, () => $"waited for {what}:\n{Dump()}", Deadline);
 
     public async Task<ProposalOutcome> PutAsync(int index, string key, string value) =>
         await this[index].ProposeAsync(
@@ -191,9 +178,6 @@ internal sealed class HostGroup : IAsyncDisposable
 
         Directory.Delete(_directory, recursive: true);
     }
-
-    // Wakes the wait loop periodically, because leadership can change without a store change.
-    private static CancellationToken TimeLimit() => new CancellationTokenSource(TimeSpan.FromMilliseconds(5)).Token;
 
     private string Dump() => string.Join('\n', _hosts.Select((host, index) =>
         host is null

@@ -1,11 +1,11 @@
 using System.Collections.Immutable;
+using ControlPlane.Harness;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
 using ControlPlane.Scheduler.Kernels;
 using ControlPlane.Scheduler.Packing;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
-using ControlPlane.Tests.Architecture;
 using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Tests.Scheduler.Packing;

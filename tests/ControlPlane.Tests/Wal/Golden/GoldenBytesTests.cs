@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 using ControlPlane.Tests.Wal.Logs;
 using ControlPlane.Tests.Wal.Storage;
 using ControlPlane.Wal.Logs;

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace ControlPlane.Tests.Architecture;
+namespace ControlPlane.Harness;
 
 /// <summary>The checkout the tests were built from.</summary>
 internal static class Repository
@@ -18,12 +18,20 @@ internal static class Repository
     public static IEnumerable<string> Files(string directory, params string[] endings)
     {
         var start = Path.Combine(Root, directory);
-        return !Directory.Exists(start) ? [] : Directory.EnumerateFiles(start, "*", SearchOption.AllDirectories)
-            .Where(path => endings.Any(path.EndsWith))
+        if (!Directory.Exists(start)) return [];
+        return SourceFilesUnder(start)
+            .Where(path => endings.Any(ending => path.EndsWith(ending, StringComparison.Ordinal)))
             .Select(path => Path.GetRelativePath(Root, path))
-            .Where(path => !path.Split('/').Any(NotSource.Contains))
             .Order(StringComparer.Ordinal);
     }
+
+    private static IEnumerable<string> SourceFilesUnder(string directory)
+    {
+        var nested = Directory.EnumerateDirectories(directory).Where(IsSource).SelectMany(SourceFilesUnder);
+        return Directory.EnumerateFiles(directory).Where(IsSource).Concat(nested);
+    }
+
+    private static bool IsSource(string path) => !NotSource.Contains(Path.GetFileName(path));
 
     private static string FindRoot([CallerFilePath] string thisFile = "")
     {

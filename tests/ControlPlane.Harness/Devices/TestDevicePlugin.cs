@@ -9,7 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 
-namespace ControlPlane.Tests.Agent.Devices;
+namespace ControlPlane.Harness.Devices;
 
 /// <summary>A device plug-in that offers copies of <c>/dev/zero</c>, and prefers the last of them.</summary>
 internal sealed class TestDevicePlugin(string directory, string resource, params string[] ids)

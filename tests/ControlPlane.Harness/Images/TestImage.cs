@@ -5,7 +5,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Images;
 
-namespace ControlPlane.Tests.Agent.Images;
+namespace ControlPlane.Harness.Images;
 
 /// <summary>An image built in memory.</summary>
 internal sealed class TestImage

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Runtimes.Processes;
 
-namespace ControlPlane.Tests.Agent.Images;
+namespace ControlPlane.Harness.Images;
 
 internal static class ImageSupport
 {

@@ -5,7 +5,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 
-namespace ControlPlane.Tests.ApiServer.Backends;
+namespace ControlPlane.Harness.Backends;
 
 /// <summary>An OpenID Connect provider that logs everyone in as ann, and insists on PKCE and a client secret.</summary>
 internal sealed class FakeIdentityProvider

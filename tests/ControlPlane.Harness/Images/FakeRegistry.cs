@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
-namespace ControlPlane.Tests.Agent.Images;
+namespace ControlPlane.Harness.Images;
 
 /// <summary>A registry that serves in memory, or on loopback for an agent.</summary>
 internal sealed class FakeRegistry : HttpMessageHandler

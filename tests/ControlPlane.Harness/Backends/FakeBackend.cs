@@ -9,7 +9,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
-namespace ControlPlane.Tests.ApiServer.Backends;
+namespace ControlPlane.Harness.Backends;
 
 /// <summary>
 /// An HTTPS server on loopback that plays webhooks and aggregated APIs. Its certificate is for 127.0.0.1 and

@@ -1,7 +1,6 @@
 using System.Text;
-using ControlPlane.Tests.Architecture;
 
-namespace ControlPlane.Tests.Scenarios;
+namespace ControlPlane.Harness;
 
 /// <summary>The system that a scenario runs against.</summary>
 internal interface IScenarioTarget
