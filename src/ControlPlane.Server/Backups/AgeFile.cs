@@ -30,9 +30,11 @@ internal static class AgeFile
 
     /// <summary>Writes only authenticated chunks, but detects truncation only at the end.</summary>
     /// <param name="identities">Private keys.</param>
+    /// <param name="keyFlag">The flag that the keys come from, which the error names if none of them fits.</param>
     /// <exception cref="InvalidDataException">No key fits, or the file is corrupt or incomplete.</exception>
     public static async Task DecryptAsync(
-        Stream input, Stream plain, IReadOnlyList<byte[]> identities, CancellationToken cancellationToken)
+        Stream input, Stream plain, IReadOnlyList<byte[]> identities, string keyFlag,
+        CancellationToken cancellationToken)
     {
         try
         {
@@ -40,7 +42,7 @@ internal static class AgeFile
             var fileKey = lines.Zip(lines.Skip(1))
                 .SelectMany(stanza => identities.Select(identity => Unwrap(stanza.First, stanza.Second, identity)))
                 .FirstOrDefault(key => key is not null)
-                ?? throw new InvalidDataException("it is encrypted to another key; check --identity");
+                ?? throw new InvalidDataException($"it is encrypted to another key; check {keyFlag}");
             var mac = MacOf($"{string.Join('\n', lines[..^1])}\n---", fileKey);
             if (!CryptographicOperations.FixedTimeEquals(mac, Decode(lines[^1][4..]))) throw new FormatException();
 

@@ -7,7 +7,6 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Replica;
-using ControlPlane.Tooling.Applying;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Backups;
@@ -111,7 +110,7 @@ internal sealed class BackupScheduler(BackupSettings settings, BackupSources sou
         try
         {
             var query = new WriteQuery(StatusKey.Name) { Force = true };
-            await client.PatchAsync(StatusKey, null, PatchKind.Apply, Manifests.Bytes(document), query, stop);
+            await client.PatchAsync(StatusKey, null, PatchKind.Apply, JsonBytes.Of(document), query, stop);
             _isRecorded = true;
         }
         catch (Exception failure) when (failure is ApiException or StoreUnavailableException)

@@ -6,6 +6,8 @@ namespace ControlPlane.Server.Backups;
 /// <param name="Keys">Private keys. The first encrypts.</param>
 internal sealed record VolumeBackupSettings(string Location, IReadOnlyList<byte[]> Keys, int RetainedCount)
 {
+    public const string KeyFlag = "--volume-backup-key-file";
+
     /// <exception cref="UsageException">A flag is missing or invalid.</exception>
     public static VolumeBackupSettings? Of(string? location, string? keyFile, int retained, BackupSettings? cluster)
     {
@@ -16,7 +18,7 @@ internal sealed record VolumeBackupSettings(string Location, IReadOnlyList<byte[
             throw new UsageException($"--volume-backup-to and --volume-backup-key-file need each other; {Remedy}");
         }
 
-        var keys = AgeKeys.ReadFile("--volume-backup-key-file", keyFile);
+        var keys = AgeKeys.ReadFile(KeyFlag, keyFile);
         if (keys.Exists(key => cluster?.Recipients.Any(other => other.SequenceEqual(AgeKeys.PublicOf(key))) == true))
         {
             throw new UsageException($"--volume-backup-key-file: {keyFile} also opens the cluster's backups, so it "

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Informers;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -28,7 +27,7 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
         }
 
         return directories.Count < 2 ? directories.SingleOrDefault()
-            : throw new CommandException($"the hooks of claim {claim} differ in {DirectoryVariable}; use one value");
+            : throw new VolumeCopyException($"the hooks of claim {claim} differ in {DirectoryVariable}; use one value");
     }
 
     /// <summary>Runs the copy, and fails if a pod whose hook did not run had the claim at any time during it.</summary>
@@ -50,7 +49,7 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
         }
 
         if (missed is null) return;
-        throw new CommandException($"pod {missed} started during the backup, so its hook did not run; try again");
+        throw new VolumeCopyException($"pod {missed} started during the backup, so its hook did not run; try again");
     }
 
     private bool IsUnprepared(Pod pod) => !_preparedPodUids.Contains(pod.Metadata.Uid) && ContainersOf(pod).Any();

@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Server.Backups;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -62,14 +61,14 @@ internal sealed class ClaimBackups(
     }
 
     /// <summary>Returns a warning if the newest file has no VolumeBackup, as after a cluster restore.</summary>
-    /// <exception cref="CommandException">The file is missing.</exception>
+    /// <exception cref="VolumeCopyException">The file is missing.</exception>
     public async Task<string?> CheckAsync(string file)
     {
         var files = await FilesAsync();
         var advice = files.Max(StringComparer.Ordinal) is { } newest && !(await BackupsAsync()).Contains(newest)
             ? $"the storage's newest backup has no VolumeBackup; an administrator can restore it with --file {newest}"
             : null;
-        return files.Contains(file) ? advice : throw new CommandException(
+        return files.Contains(file) ? advice : throw new VolumeCopyException(
             $"{file} is missing; {advice ?? "choose another backup, or check --volume-backup-to"}");
     }
 

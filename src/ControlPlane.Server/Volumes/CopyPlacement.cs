@@ -8,7 +8,6 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -27,13 +26,13 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
         {
             if (await PinnedNodeOfAsync(owner) is not [_, ..] pinned) continue;
             wanted = pinned != excluded && (wanted is null or "" || wanted == pinned) ? pinned
-                : throw new CommandException(
+                : throw new VolumeCopyException(
                     $"the pod template of {owner.Kind} {owner.Name} has nodeName: {pinned}; remove that first");
         }
 
         if (wanted is [_, ..])
         {
-            return nodes.Find(node => node.Metadata.Name == wanted) ?? throw new CommandException(
+            return nodes.Find(node => node.Metadata.Name == wanted) ?? throw new VolumeCopyException(
                 $"node {wanted} is missing, not ready, cordoned or outside the pods' nodeSelector; choose another");
         }
 
@@ -45,7 +44,8 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
             ?? nodes.Where(node => node.Spec.Taints.IsEmpty
                     && node.Metadata.Labels?.ContainsKey(Node.SimulatedLabel) != true)
                 .MinBy(node => volumes[node.Metadata.Name].Count())
-            ?? throw new CommandException("no other node is ready, untainted and fits the pods; name one with --node");
+            ?? throw new VolumeCopyException(
+                "no other node is ready, untainted and fits the pods; name one with --node");
     }
 
     /// <summary>Returns a warning if the pods have local claims on other nodes, or null.</summary>

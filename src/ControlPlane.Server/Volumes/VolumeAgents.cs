@@ -8,7 +8,6 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -90,7 +89,8 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
         }
 
         if (error is null) return;
-        throw new CommandException($"the hook in pod {request.Pod} failed: {error}: {output}".TrimEnd(':', ' ', '\n'));
+        throw new VolumeCopyException(
+            $"the hook in pod {request.Pod} failed: {error}: {output}".TrimEnd(':', ' ', '\n'));
 
         async Task<bool> TryAsync()
         {
@@ -148,14 +148,14 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
         catch (ApiException rejection) when (rejection.IsNotFound)
         {
             // An earlier release looks for the pod.
-            throw new CommandException($"the agent of node {volume.LocalNode} cannot copy volumes; upgrade it");
+            throw new VolumeCopyException($"the agent of node {volume.LocalNode} cannot copy volumes; upgrade it");
         }
     }
 
     private async Task ConnectAsync(string node, SessionRequest request, Func<WebSocket, Task> use)
     {
         if (await Poll.UntilAsync(TryAsync, TimeSpan.FromSeconds(1), ConnectTimeout, operation.Time, Stop)) return;
-        throw new CommandException($"the agent of node {node} is not connected; start it, and try again");
+        throw new VolumeCopyException($"the agent of node {node} is not connected; start it, and try again");
 
         async Task<bool> TryAsync()
         {
@@ -171,7 +171,7 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             }
             catch (WebSocketException)
             {
-                throw new CommandException($"the agent of node {node} disconnected; start it, and try again");
+                throw new VolumeCopyException($"the agent of node {node} disconnected; start it, and try again");
             }
         }
     }

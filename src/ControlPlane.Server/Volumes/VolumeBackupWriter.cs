@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -59,7 +58,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
             // Otherwise the archive may lack files that the agent had already removed.
             var current = await _objects.FindAsync<PersistentVolume>(null, volume.Metadata.Name);
             if (current is { Status.Phase: not "Released" }) return;
-            throw new CommandException($"claim {_claim} was moved or deleted during its backup; try again");
+            throw new VolumeCopyException($"claim {_claim} was moved or deleted during its backup; try again");
         }
     }
 

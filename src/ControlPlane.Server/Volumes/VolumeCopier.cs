@@ -12,7 +12,6 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -26,9 +25,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     private readonly VolumeSwitch _switch = new(operation.Objects);
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
 
-    public async Task<JsonObject> MoveAsync()
+    public async Task<JsonObject> MoveAsync(VolumeMoveSpec spec)
     {
-        var spec = operation.Item.As<VolumeMove>().Spec;
         var claim = await _objects.GetAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim);
         var source = await _objects.VolumeOfAsync(claim);
         if (source.Metadata.Name == _copyName || source.LocalNode == spec.Node) return ResultOf(source);
@@ -42,14 +40,14 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var (digest, loss) = await FillAsync(copy, archive => agents.ExportAsync(source, archive));
         if (loss is not null)
         {
-            throw new CommandException($"node {copy.LocalNode} cannot {loss}, so the source was kept; choose a node "
-                + "whose agent has root, and whose file system has extended attributes");
+            throw new VolumeCopyException($"node {copy.LocalNode} cannot {loss}, so the source was kept; choose a "
+                + "node whose agent has root, and whose file system has extended attributes");
         }
 
         // The source is read again, in case a pod was force-deleted and is still writing.
         if (digest != await agents.DigestAsync(source))
         {
-            throw new CommandException("the copy differs from the source, which was kept; make sure that nothing "
+            throw new VolumeCopyException("the copy differs from the source, which was kept; make sure that nothing "
                 + $"writes to it on node {source.LocalNode}, and try again");
         }
 
@@ -57,13 +55,12 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    public async Task<JsonObject> RestoreAsync(VolumeBackupSettings settings)
+    public async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec, VolumeBackupSettings settings)
     {
-        var spec = operation.Item.As<VolumeRestore>().Spec;
         var claim = await _objects.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim);
         if (claim is null && spec.Replace == true)
         {
-            throw new CommandException($"claim {spec.Claim} does not exist; to create it, leave out --replace");
+            throw new VolumeCopyException($"claim {spec.Claim} does not exist; to create it, leave out --replace");
         }
 
         if (claim?.Spec.VolumeName == _copyName)
@@ -75,7 +72,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (claim is null) return await RestoreNewAsync(settings, spec, backup);
         if (spec.Replace != true)
         {
-            throw new CommandException($"claim {spec.Claim} exists; use another name, or --replace to delete its data");
+            throw new VolumeCopyException(
+                $"claim {spec.Claim} exists; use another name, or --replace to delete its data");
         }
 
         var source = await _objects.VolumeOfAsync(claim);
@@ -128,7 +126,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var stored = new ClaimBackups(_objects, settings, owner, backup.Spec.Claim, operation.Stop);
         if (backup.Status.File is not { } file || file != stored.Prefix + Path.GetFileName(file))
         {
-            throw new CommandException($"backup {spec.Backup} has no file; choose one that has succeeded");
+            throw new VolumeCopyException($"backup {spec.Backup} has no file; choose one that has succeeded");
         }
 
         _warnings.Add(await stored.CheckAsync(file));
@@ -142,7 +140,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var size = (source?.Spec.Capacity ?? claim.Spec.Resources.Requests)!["storage"];
         if (Quantity.Parse(size).Value < Math.Min(backup.TotalBytes ?? 0, Quantity.Parse(backup.Size ?? "0").Value))
         {
-            throw new CommandException($"the backup has {ByteSize.Format(backup.TotalBytes ?? 0)}, and claim "
+            throw new VolumeCopyException($"the backup has {ByteSize.Format(backup.TotalBytes ?? 0)}, and claim "
                 + $"{claim.Metadata.Name} only {size}; {(source is null ? "raise --size" : "expand the claim")}");
         }
 
@@ -152,27 +150,32 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var totalBytes = backup.TotalBytes ?? sizeBytes;
         try
         {
-            var (digest, loss) = await FillAsync(copy, archive => StreamPipe.CountAsync(content,
-                bytes => operation.Progress = new((long)((double)bytes / sizeBytes * totalBytes), totalBytes),
-                counted => AgeFile.DecryptAsync(counted, archive, settings.Keys, operation.Stop), operation.Stop,
-                StorageIdleTimeout));
+            var (digest, loss) = await FillAsync(copy, DecryptAsync);
             if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
             return digest == (backup.Digest ?? digest) ? copy
                 : throw new InvalidDataException("its files are not those that were backed up; use another backup");
         }
         catch (InvalidDataException invalid)
         {
-            var reason = invalid.Message.Replace("--identity", "--volume-backup-key-file");
-            throw new CommandException($"cannot restore {backup.File}: {reason}");
+            throw new VolumeCopyException($"cannot restore {backup.File}: {invalid.Message}");
         }
         catch (TimeoutException)
         {
-            throw new CommandException($"cannot restore {backup.File}: the storage has stalled; try again");
+            throw new VolumeCopyException($"cannot restore {backup.File}: the storage has stalled; try again");
         }
         finally
         {
             await content.DisposeAsync();
         }
+
+        Task DecryptAsync(Stream archive) => StreamPipe.CountAsync(content, Report,
+            counted => AgeFile.DecryptAsync(
+                counted, archive, settings.Keys, VolumeBackupSettings.KeyFlag, operation.Stop),
+            operation.Stop, StorageIdleTimeout);
+
+        // The file is compressed, so its progress is scaled to the size of the data.
+        void Report(long readBytes) =>
+            operation.Progress = new((long)((double)readBytes / sizeBytes * totalBytes), totalBytes);
     }
 
     private async Task<(string Digest, string? Loss)> FillAsync(PersistentVolume copy, Func<Stream, Task> write)
@@ -198,7 +201,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var pods = (await _objects.PodsOfAsync(operation.Namespace, claim)).FindAll(pod => pod.IsBound);
         return pods.Find(pod => pod.IsAlive && (pod.Metadata.ControllerRef is null || pod.Spec.Volumes.Any(
             volume => volume.Ephemeral is not null && volume.ClaimNameIn(pod.Metadata.Name) == claim))) is { } lost
-            ? throw new CommandException(
+            ? throw new VolumeCopyException(
                 $"pod {lost.Metadata.Name} would not be recreated with claim {claim}; delete the pod first")
             : pods;
     }

@@ -1,6 +1,8 @@
+using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Hosting;
@@ -8,7 +10,6 @@ using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -33,7 +34,7 @@ internal sealed class VolumeCopyController : IController
     private readonly Informer _volumes;
     private readonly Informer[] _operations;
     private readonly SemaphoreSlim _backupSlots = new(ConcurrentBackupsMax);
-    private readonly Dictionary<(string Kind, string? Namespace), Running> _running = [];
+    private readonly Dictionary<(GroupVersionKind Kind, string? Namespace), Running> _running = [];
 
     // One pending signal suffices, since each pass reads the whole cache.
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
@@ -47,14 +48,14 @@ internal sealed class VolumeCopyController : IController
         _metrics = metrics;
         _claims = new(context);
         _volumes = context.Informers.For(PersistentVolume.Resource);
-        ResourceDescriptor[] kinds = [VolumeOperation.Backups, VolumeOperation.Restores, VolumeOperation.Moves];
+        ResourceDescriptor[] kinds = [VolumeBackup.Resource, VolumeRestore.Resource, VolumeMove.Resource];
         _operations = [.. kinds.Select(context.Informers.For)];
         foreach (var informer in _operations) informer.OnChange(_ => Wake());
     }
 
     public string Name => Component;
 
-    private VolumeBackupSettings Settings => _settings ?? throw new CommandException(
+    private VolumeBackupSettings Settings => _settings ?? throw new VolumeCopyException(
         "volume backups are off; start every server with --volume-backup-to and --volume-backup-key-file");
 
     public async Task RunAsync(CancellationToken stop)
@@ -105,7 +106,7 @@ internal sealed class VolumeCopyController : IController
             await cleaner.UnlockAsync(item.Name, copy);
         });
 
-        foreach (var lane in pending.GroupBy(item => (item.Resource.Plural, item.Namespace)))
+        foreach (var lane in pending.GroupBy(item => (item.Resource.Kind, item.Namespace)))
         {
             if (_running.ContainsKey(lane.Key)) continue;
             var next = lane.MinBy(item => item.ToDocument().Text("metadata", "creationTimestamp"))!;
@@ -126,12 +127,7 @@ internal sealed class VolumeCopyController : IController
         var agents = new VolumeAgents(_api, operation);
         try
         {
-            var error = await operation.RunAsync(async () => await (item.Resource.Plural switch
-            {
-                "volumebackups" => new VolumeBackupWriter(operation, agents, Settings).RunAsync(_backupSlots),
-                "volumerestores" => new VolumeCopier(operation, agents, fenced).RestoreAsync(Settings),
-                _ => new VolumeCopier(operation, agents, fenced).MoveAsync(),
-            }), file => new VolumeBackupWriter(operation, agents, Settings).PruneAsync(file));
+            var error = await operation.RunAsync(CopyAsync, PruneAsync);
             if (error is not null) Warn(error);
         }
         catch (Exception) when (operation.Stop.IsCancellationRequested)
@@ -141,6 +137,17 @@ internal sealed class VolumeCopyController : IController
 
         running.IsDone = true;
         Wake();
+
+        // Async, so that missing settings fail the operation like any other error.
+        async Task<JsonObject> CopyAsync() => await (VolumeOperation.RecordOf(item) switch
+        {
+            VolumeBackup => new VolumeBackupWriter(operation, agents, Settings).RunAsync(_backupSlots),
+            VolumeRestore restore => new VolumeCopier(operation, agents, fenced).RestoreAsync(restore.Spec, Settings),
+            VolumeMove move => new VolumeCopier(operation, agents, fenced).MoveAsync(move.Spec),
+            _ => throw new InvariantViolationException($"{item.Key} is not a volume copy"),
+        });
+
+        Task<string?> PruneAsync(string file) => new VolumeBackupWriter(operation, agents, Settings).PruneAsync(file);
 
         void Warn(string message) => _claims.Warn(item, $"{item.Resource.Kind.Kind}Problem", message);
     }

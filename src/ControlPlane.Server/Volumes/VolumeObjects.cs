@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -68,17 +67,17 @@ internal sealed class VolumeObjects(IResourceClient client, CancellationToken st
     public async Task<List<Pod>> PodsOfAsync(string @namespace, string claim) =>
         (await ListAsync<Pod>(@namespace)).FindAll(pod => Uses(pod, claim));
 
-    /// <exception cref="CommandException">The claim has no local volume.</exception>
+    /// <exception cref="VolumeCopyException">The claim has no local volume.</exception>
     public async Task<PersistentVolume> VolumeOfAsync(PersistentVolumeClaim claim)
     {
         if (claim is not { Status.Phase: "Bound", Spec.VolumeName: { } name })
         {
-            throw new CommandException($"claim {claim.Metadata.Name} is not bound; start a pod that mounts it");
+            throw new VolumeCopyException($"claim {claim.Metadata.Name} is not bound; start a pod that mounts it");
         }
 
         var volume = await GetAsync<PersistentVolume>(null, name);
         return volume.LocalNode is not null && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid ? volume
-            : throw new CommandException(
+            : throw new VolumeCopyException(
                 $"claim {claim.Metadata.Name} is not of the built-in provisioner; use the tools of its storage");
     }
 }

@@ -16,12 +16,6 @@ internal sealed class VolumeOperation(
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
 
-    public static ResourceDescriptor Backups => VolumeBackup.Resource;
-
-    public static ResourceDescriptor Restores => VolumeRestore.Resource;
-
-    public static ResourceDescriptor Moves => VolumeMove.Resource;
-
     public ResourceObject Item => item;
 
     public string Namespace => item.Namespace!;
@@ -42,6 +36,14 @@ internal sealed class VolumeOperation(
     /// <summary>Called once for each status write that is rejected, which is then retried.</summary>
     public Action<string>? OnRejected { get; init; }
 
+    /// <summary>Returns the typed view of a VolumeBackup, VolumeRestore or VolumeMove.</summary>
+    public static IResource RecordOf(ResourceObject item)
+    {
+        if (item.Resource.Kind == VolumeBackup.Resource.Kind) return item.As<VolumeBackup>();
+        if (item.Resource.Kind == VolumeRestore.Resource.Kind) return item.As<VolumeRestore>();
+        return item.As<VolumeMove>();
+    }
+
     public static bool HasEnded(ResourceObject item) => StatusOf(item).CompletionTime is not null;
 
     /// <summary>Throws only if no result was recorded, in which case the operation must be run again.</summary>
@@ -55,7 +57,7 @@ internal sealed class VolumeOperation(
         if (current.Uid != item.Uid || HasEnded(current)) return null;
         var phase = "Succeeded";
         var result = new JsonObject();
-        if (item.Resource == Backups && StatusOf(current) is { Phase: "Succeeded", File: not null } stored)
+        if (RecordOf(current) is VolumeBackup { Status: { Phase: "Succeeded", File: not null } stored })
         {
             result["file"] = stored.File;
             Progress = new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0);
@@ -79,11 +81,12 @@ internal sealed class VolumeOperation(
         return result.TextOrNull("message");
     }
 
-    private static VolumeCopyStatus StatusOf(ResourceObject item) => item.Resource.Plural switch
+    private static VolumeCopyStatus StatusOf(ResourceObject item) => RecordOf(item) switch
     {
-        "volumebackups" => item.As<VolumeBackup>().Status,
-        "volumerestores" => item.As<VolumeRestore>().Status,
-        _ => item.As<VolumeMove>().Status,
+        VolumeBackup backup => backup.Status,
+        VolumeRestore restore => restore.Status,
+        VolumeMove move => move.Status,
+        _ => throw new InvariantViolationException($"{item.Key} is not a volume copy"),
     };
 
     private async Task<(string Phase, JsonObject Result)> CopyAsync(Func<Task<JsonObject>> work)

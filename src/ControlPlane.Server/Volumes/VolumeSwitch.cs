@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Controllers.PersistentVolumes;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -131,6 +130,7 @@ internal sealed class VolumeSwitch(VolumeObjects objects)
     private static void RequireIdle(PersistentVolume source, string copyName)
     {
         if (!NeedsCleanup(source) && (LockOf(source) ?? copyName) == copyName) return;
-        throw new CommandException($"claim {source.Spec.ClaimRef?.Name} is being moved or restored; try again later");
+        throw new VolumeCopyException(
+            $"claim {source.Spec.ClaimRef?.Name} is being moved or restored; try again later");
     }
 }

@@ -40,7 +40,8 @@ public sealed class AgeFileTests
     {
         var key = AgeKeys.NewPrivate();
         var file = await EncryptAsync([1, 2, 3], key);
-        await Assert.ThrowsAsync<InvalidDataException>(() => DecryptAsync(file, AgeKeys.NewPrivate()));
+        var wrongKey = await Assert.ThrowsAsync<InvalidDataException>(() => DecryptAsync(file, AgeKeys.NewPrivate()));
+        Assert.EndsWith("check --key-file", wrongKey.Message);
         var withoutLastChunk = (await EncryptAsync(new byte[65_537], key))[..^17];
         List<byte[]> damaged = [[.. file, 0], withoutLastChunk];
         for (var at = 0; at < file.Length; at++)
@@ -70,7 +71,7 @@ public sealed class AgeFileTests
     private static async Task<byte[]> DecryptAsync(byte[] file, byte[] key)
     {
         using var output = new MemoryStream();
-        await AgeFile.DecryptAsync(new MemoryStream(file), output, [key], Stop);
+        await AgeFile.DecryptAsync(new MemoryStream(file), output, [key], "--key-file", Stop);
         return output.ToArray();
     }
 }

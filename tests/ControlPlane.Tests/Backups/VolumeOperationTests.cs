@@ -14,7 +14,6 @@ using ControlPlane.Harness;
 using ControlPlane.Platform;
 using ControlPlane.Server.Volumes;
 using ControlPlane.Tests.InMemory;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Backups;
@@ -179,7 +178,7 @@ public sealed class VolumeOperationTests : IDisposable
             """));
 
     private static async Task FailsAsync(Task task, string cause) =>
-        Assert.Contains(cause, (await Assert.ThrowsAsync<CommandException>(() => task)).Message);
+        Assert.Contains(cause, (await Assert.ThrowsAsync<VolumeCopyException>(() => task)).Message);
 
     private static JsonObject Parse(string json) => JsonNode.Parse(json)!.AsObject();
 }

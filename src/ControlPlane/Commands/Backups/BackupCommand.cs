@@ -164,7 +164,7 @@ internal static class BackupCommand
         {
             await using var owned = content;
             await StreamPipe.CountAsync(content, bytes => doneBytes = bytes, encrypted => StreamPipe.RunAsync(
-                plain => AgeFile.DecryptAsync(encrypted, plain, keys, stop),
+                plain => AgeFile.DecryptAsync(encrypted, plain, keys, "--identity", stop),
                 plain => BackupArchive.ExtractAsync(plain, directory, stop)), stop);
             return doneBytes;
         }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
@@ -24,7 +25,7 @@ internal static class VolumeCommand
         {
             WithAction(new CommandWithExamples("backup", "Copy a claim to the servers' backup storage.", """
                 controlplane volume backup data-db-0 --name before-upgrade
-                """), terminal, () => VolumeOperation.Backups, (_, _, _, _) => Task.CompletedTask),
+                """), terminal, () => VolumeBackup.Resource, (_, _, _, _) => Task.CompletedTask),
             CreateRestore(terminal),
             CreateMove(terminal),
         };
@@ -38,7 +39,7 @@ internal static class VolumeCommand
         {
             node,
         };
-        return WithAction(command, terminal, () => VolumeOperation.Moves, (spec, _, parsed, _) =>
+        return WithAction(command, terminal, () => VolumeMove.Resource, (spec, _, parsed, _) =>
         {
             spec["node"] = parsed.GetValue(node);
             return Task.CompletedTask;
@@ -62,7 +63,7 @@ internal static class VolumeCommand
         {
             backup, file, size, replace, node,
         };
-        return WithAction(command, terminal, () => VolumeOperation.Restores, async (spec, cluster, parsed, stop) =>
+        return WithAction(command, terminal, () => VolumeRestore.Resource, async (spec, cluster, parsed, stop) =>
         {
             spec["node"] = parsed.GetValue(node);
             spec["replace"] = parsed.GetValue(replace);
@@ -84,7 +85,7 @@ internal static class VolumeCommand
 
     private static async Task<JsonObject> LastBackupAsync(Cluster cluster, string claim, CancellationToken stop)
     {
-        var lasts = (await cluster.Client.ListAsync(VolumeOperation.Backups, new(cluster.Namespace), stop)).Items
+        var lasts = (await cluster.Client.ListAsync(VolumeBackup.Resource, new(cluster.Namespace), stop)).Items
             .Select(item => item.ToDocument())
             .Where(backup => backup.Text("spec", "claim") == claim && backup.Text("status", "phase") == "Succeeded")
             .OrderByDescending(backup => backup.Text("status", "file"), StringComparer.Ordinal)

@@ -1,0 +1,7 @@
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>
+/// Fails a backup, restore or move. Users read the message in the object's status and in an event, so it should give
+/// the cause and the next step.
+/// </summary>
+internal sealed class VolumeCopyException(string message) : Exception(message);
