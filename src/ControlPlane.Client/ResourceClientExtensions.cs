@@ -59,9 +59,28 @@ internal static class ResourceClientExtensions
         return [.. list.Items.Select(item => item.As<T>())];
     }
 
+    /// <summary>Creates an object, and returns its typed view as stored.</summary>
+    /// <param name="document">Gets the <c>apiVersion</c> and <c>kind</c> of <typeparamref name="T"/>.</param>
+    public static async Task<T> CreateAsync<T>(
+        this IResourceClient client, string? @namespace, JsonObject document, CancellationToken cancellationToken,
+        WriteQuery? query = null)
+        where T : class, IResource<T>
+    {
+        document["apiVersion"] = T.Resource.Kind.ApiVersion;
+        document["kind"] = T.Resource.Kind.Kind;
+        var created = await client.CreateAsync(
+            T.Resource, @namespace, JsonBytes.Of(document), query ?? WriteQuery.Default, cancellationToken);
+        return created.As<T>();
+    }
+
     /// <summary>Returns the key of a typed view.</summary>
     public static ResourceKey ToKey<T>(this T item) where T : class, IResource<T> =>
         new(T.Resource, item.Metadata.Namespace, item.Metadata.Name);
+
+    /// <summary>Deletes this object, but never a successor with its name. Returns false if it is gone.</summary>
+    public static Task<bool> DeleteIfExistsAsync<T>(
+        this IResourceClient client, T item, CancellationToken cancellationToken) where T : class, IResource<T> =>
+        client.DeleteIfExistsAsync(item.ToKey(), new DeleteQuery(Uid: item.Metadata.Uid), cancellationToken);
 
     /// <summary>Deletes an object. Returns false if it does not exist.</summary>
     public static Task<bool> DeleteIfExistsAsync(

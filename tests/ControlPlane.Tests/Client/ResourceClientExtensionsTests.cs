@@ -37,9 +37,9 @@ public sealed class ResourceClientExtensionsTests
     }
 
     [Fact]
-    public async Task Typed_reads_stay_in_their_namespace()
+    public async Task Typed_requests_stay_in_their_namespace()
     {
-        _api.Create(Key.Resource, Counter(1));
+        await _api.CreateAsync<ConfigMap>("ns", Counter(1), Stop);
         Assert.Equal(Key, (await _api.GetAsync<ConfigMap>("ns", "counter", Stop)).ToKey());
         await Assert.ThrowsAsync<ApiException>(() => _api.GetAsync<ConfigMap>("default", "counter", Stop));
         Assert.Single(await _api.ListAsync<ConfigMap>(new ListQuery("ns"), Stop));
@@ -62,7 +62,7 @@ public sealed class ResourceClientExtensionsTests
         _api.Delete(Key);
         _api.Create(Key.Resource, Counter(2));
 
-        Assert.False(await _api.DeleteIfExistsAsync(Key, new DeleteQuery(Uid: first.Uid), Stop));
+        Assert.False(await _api.DeleteIfExistsAsync(first.As<ConfigMap>(), Stop));
         var outdated = new DeleteQuery(ResourceVersion: first.ResourceVersion);
         Assert.False(await _api.DeleteIfExistsAsync(Key, outdated, Stop));
         Assert.NotNull(_api.Find(Key));
