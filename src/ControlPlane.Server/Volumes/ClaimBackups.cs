@@ -1,16 +1,18 @@
 using System.Globalization;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Client;
 using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Server.Volumes;
 
 /// <summary>The files of one claim name in the storage. Their names sort by time.</summary>
 internal sealed class ClaimBackups(
-    VolumeObjects objects, VolumeBackupSettings settings, Namespace owner, string claim, CancellationToken stop)
+    IResourceClient client, VolumeBackupSettings settings, Namespace owner, string claim, CancellationToken stop)
 {
     /// <summary>The UID keeps a namespace away from the backups of another cluster, or of an earlier team.</summary>
     public string Prefix { get; } = $"volumes/{owner.Metadata.Name}.{owner.Metadata.Uid}/{claim}/";
@@ -42,7 +44,11 @@ internal sealed class ClaimBackups(
 
             // A restored cluster has objects whose files were pruned since.
             var lost = Expired([.. files.Union(backups.Select(backup => backup.Key))]).Except(files);
-            foreach (var old in expired.Concat(lost).SelectMany(file => backups[file])) await objects.DeleteAsync(old);
+            foreach (var old in expired.Concat(lost).SelectMany(file => backups[file]))
+            {
+                await client.DeleteIfExistsAsync(old, stop);
+            }
+
             using var storage = settings.StorageOf(Prefix);
             foreach (var file in expired) await storage.DeleteAsync(Path.GetFileName(file), stop);
             return null;
@@ -87,7 +93,7 @@ internal sealed class ClaimBackups(
     }
 
     private async Task<ILookup<string, VolumeBackup>> BackupsAsync() =>
-        (await objects.ListAsync<VolumeBackup>(owner.Metadata.Name))
+        (await client.ListAsync<VolumeBackup>(new(owner.Metadata.Name), stop))
             .Where(backup => backup.Spec.Claim == claim && backup.Status.File is not null)
             .ToLookup(backup => backup.Status.File!);
 }

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
@@ -33,7 +34,6 @@ internal sealed class ClaimMonitor(ControllerContext context)
     public async Task<List<(string Name, ScheduleState State)>> CheckAsync(TaskSupervisor tasks)
     {
         var states = new List<(string, ScheduleState)>();
-        var objects = new VolumeObjects(context.Client, tasks.Stopping);
         _warnedAt = _warnedAt.Where(pair => context.Time.GetUtcNow() - pair.Value < WarningInterval).ToDictionary();
         var byClaim = _backups.Cache.All().Select(item => item.As<VolumeBackup>())
             .ToLookup(backup => (backup.Metadata.Namespace, backup.Spec.Claim));
@@ -46,7 +46,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
             if (claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is [_, ..] cron)
             {
                 var state = ScheduleState.Of(cron, claim.Metadata.CreationTimestamp, backups, context.Time.GetUtcNow());
-                var isRejected = state.IsDue && !await TryStartAsync(objects, item, backups);
+                var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
                 states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
             }
         });
@@ -56,22 +56,22 @@ internal sealed class ClaimMonitor(ControllerContext context)
     public void Warn(ResourceObject about, string reason, string message) => context.Events.Record(
         VolumeCopyController.Component, new(about.Key, about.Uid, null, "Warning", reason, message));
 
-    private async Task<bool> TryStartAsync(VolumeObjects objects, ResourceObject claim, IEnumerable<VolumeBackup> past)
+    private async Task<bool> TryStartAsync(ResourceObject claim, IEnumerable<VolumeBackup> past, CancellationToken stop)
     {
         // The first backup waits for the first pod, whose hook could not run yet.
         var createdAt = claim.As<PersistentVolumeClaim>().Metadata.CreationTimestamp;
         var isFirst = !past.Any(backup => backup.Metadata.CreationTimestamp >= createdAt);
-        if (isFirst && PodsOf(claim).Any(pod => pod.As<Pod>().Status.Phase == "Pending")) return true;
+        if (isFirst && PodsOf(claim).Any(pod => pod.As<Pod>().Status.Phase == PodPhase.Pending)) return true;
         try
         {
-            var failed = past.Where(backup => backup.Status.Phase == "Failed")
+            var failed = past.Where(backup => backup.Status.Phase == VolumeCopyPhase.Failed)
                 .OrderByDescending(backup => backup.Status.CompletionTime);
-            foreach (var old in failed.Skip(FailedBackupsMax - 1)) await objects.DeleteAsync(old);
-            await objects.CreateAsync<VolumeBackup>(claim.Namespace, new()
+            foreach (var old in failed.Skip(FailedBackupsMax - 1)) await context.Client.DeleteIfExistsAsync(old, stop);
+            await context.Client.CreateAsync<VolumeBackup>(claim.Namespace, new()
             {
                 ["metadata"] = new JsonObject { ["generateName"] = $"{claim.Name}-" },
                 ["spec"] = new JsonObject { ["claim"] = claim.Name },
-            });
+            }, stop);
             return true;
         }
         catch (ApiException rejection)
@@ -87,7 +87,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
         if (node?.IsReady == true) return;
         var advice = $"Claim {claim.Name} is on node {nodeName}, which is {(node is null ? "deleted" : "not ready")}. "
             + $"If it is lost for good, {(node is null ? "" : $"run `kubectl delete node {nodeName}`, and ")}"
-            + (backups.Any(backup => backup.Status.Phase == "Succeeded")
+            + (backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
                 ? $"restore the last backup: controlplane volume restore -n {claim.Namespace} {claim.Name} --replace"
                 : "have an administrator restore a file (`controlplane volume restore --file`), as it has no "
                     + $"VolumeBackup, or start empty: kubectl delete pvc -n {claim.Namespace} {claim.Name}");

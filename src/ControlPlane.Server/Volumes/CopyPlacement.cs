@@ -1,5 +1,5 @@
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -8,19 +8,22 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 
 namespace ControlPlane.Server.Volumes;
 
 /// <summary>Chooses the node for a copy of a claim, so that the claim's pods can follow it.</summary>
 internal sealed class CopyPlacement(VolumeOperation operation, string claim)
 {
-    private readonly VolumeObjects _objects = operation.Objects;
+    private readonly IResourceClient _client = operation.Client;
+    private readonly CancellationToken _stop = operation.Stop;
 
     public async Task<Node> ChooseAsync(string? wanted, string? excluded = null, string? preferred = null)
     {
-        var pods = await _objects.PodsOfAsync(operation.Namespace, claim);
+        var pods = await operation.Objects.PodsOfAsync(operation.Namespace, claim);
         var selectors = pods.SelectMany(pod => pod.Spec.NodeSelector?.ToList() ?? []).ToList();
-        var nodes = (await _objects.ListAsync<Node>(null)).FindAll(node => node.IsReady && !node.Spec.Unschedulable
+        var allNodes = await _client.ListAsync<Node>(ListQuery.All, _stop);
+        var nodes = allNodes.FindAll(node => node.IsReady && !node.Spec.Unschedulable
             && selectors.TrueForAll(label => node.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value));
         foreach (var owner in pods.Select(pod => pod.Metadata.ControllerRef).OfType<OwnerReference>().Distinct())
         {
@@ -38,7 +41,8 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
 
         nodes.RemoveAll(node => node.Metadata.Name == excluded);
         var siblings = await SiblingsAsync(pods);
-        var volumes = (await _objects.ListAsync<PersistentVolume>(null)).ToLookup(volume => volume.LocalNode);
+        var volumes = (await _client.ListAsync<PersistentVolume>(ListQuery.All, _stop))
+            .ToLookup(volume => volume.LocalNode);
         return nodes.Find(node => node.Metadata.Name == preferred)
             ?? nodes.Find(node => siblings.ContainsValue(node.Metadata.Name))
             ?? nodes.Where(node => node.Spec.Taints.IsEmpty
@@ -51,7 +55,7 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
     /// <summary>Returns a warning if the pods have local claims on other nodes, or null.</summary>
     public async Task<string?> CheckAsync(string node)
     {
-        var siblings = await SiblingsAsync(await _objects.PodsOfAsync(operation.Namespace, claim));
+        var siblings = await SiblingsAsync(await operation.Objects.PodsOfAsync(operation.Namespace, claim));
         return string.Join(", ", siblings.Where(pair => pair.Value != node).Select(pair => pair.Key)) is [_, ..] names
             ? $"its pods stay pending until their other claims are on node {node}; move or restore: {names}" : null;
     }
@@ -63,9 +67,10 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
         var names = pods.SelectMany(pod => pod.Spec.Volumes.Select(volume => volume.ClaimNameIn(pod.Metadata.Name)));
         foreach (var name in names.OfType<string>().Except([claim]))
         {
-            var sibling = await _objects.FindAsync<PersistentVolumeClaim>(operation.Namespace, name);
-            if (sibling?.Spec.VolumeName is not [_, ..] volume) continue;
-            if (await _objects.FindAsync<PersistentVolume>(null, volume) is { LocalNode: { } node }) nodes[name] = node;
+            var sibling = await _client.FindAsync<PersistentVolumeClaim>(operation.Namespace, name, _stop);
+            if (sibling?.Spec.VolumeName is not [_, ..] volumeName) continue;
+            var volume = await _client.FindAsync<PersistentVolume>(null, volumeName, _stop);
+            if (volume?.LocalNode is { } node) nodes[name] = node;
         }
 
         return nodes;
@@ -75,14 +80,7 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
     {
         ResourceDescriptor[] kinds = [StatefulSet.Resource, ReplicaSet.Resource, Job.Resource];
         if (Array.Find(kinds, kind => kind.Kind.Kind == owner.Kind) is not { } resource) return null;
-        try
-        {
-            var item = await operation.Client.GetAsync(new(resource, operation.Namespace, owner.Name), operation.Stop);
-            return item.ToDocument().Text("spec", "template", "spec", "nodeName");
-        }
-        catch (ApiException gone) when (gone.IsNotFound)
-        {
-            return null;
-        }
+        var item = await _client.FindAsync(new(resource, operation.Namespace, owner.Name), _stop);
+        return item?.ToDocument().Text("spec", "template", "spec", "nodeName");
     }
 }

@@ -24,11 +24,12 @@ internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
 
         // The schedule may be much younger than the claim.
         var since = ended is null && all.Count > 0 ? all[0].Start : createdAt;
-        var succeededAt = all.Where(backup => backup.Status.Phase == "Succeeded").Select(backup => backup.Start)
-            .LastOrDefault(since);
-        var isDue = all.TrueForAll(backup => backup.Status.CompletionTime is not null)
-            && (ended is null || now >= Next(all[^1].Start)
-                || (ended.Phase == "Failed" && now - ended.CompletionTime >= BackupScheduler.RetryInterval));
+        var succeededAt = all.Where(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
+            .Select(backup => backup.Start).LastOrDefault(since);
+        var isIdle = all.TrueForAll(backup => backup.Status.CompletionTime is not null);
+        var isRetryDue = ended?.Phase == VolumeCopyPhase.Failed
+            && now - ended.CompletionTime >= BackupScheduler.RetryInterval;
+        var isDue = isIdle && (ended is null || now >= Next(all[^1].Start) || isRetryDue);
         return new(isDue, IsFailing: ended?.Message is [_, ..], IsStale: now > Next(Next(succeededAt)));
 
         DateTimeOffset? Next(DateTimeOffset? time) => time is { } after ? cron.Next(after, TimeZoneInfo.Utc) : null;

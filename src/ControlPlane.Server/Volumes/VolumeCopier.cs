@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -10,6 +11,7 @@ using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.Client;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 
@@ -21,14 +23,14 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     private static readonly TimeSpan StorageIdleTimeout = TimeSpan.FromMinutes(1);
 
     private readonly List<string?> _warnings = [];
-    private readonly VolumeObjects _objects = operation.Objects;
-    private readonly VolumeSwitch _switch = new(operation.Objects);
+    private readonly CancellationToken _stop = operation.Stop;
+    private readonly VolumeSwitch _switch = new(client, operation.Stop);
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
 
     public async Task<JsonObject> MoveAsync(VolumeMoveSpec spec)
     {
-        var claim = await _objects.GetAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim);
-        var source = await _objects.VolumeOfAsync(claim);
+        var claim = await client.GetAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim, _stop);
+        var source = await operation.Objects.VolumeOfAsync(claim);
         if (source.Metadata.Name == _copyName || source.LocalNode == spec.Node) return ResultOf(source);
         await PodsToStopAsync(spec.Claim);
         await agents.ProbeAsync(source);
@@ -57,7 +59,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
     public async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec, VolumeBackupSettings settings)
     {
-        var claim = await _objects.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim);
+        var claim = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim, _stop);
         if (claim is null && spec.Replace == true)
         {
             throw new VolumeCopyException($"claim {spec.Claim} does not exist; to create it, leave out --replace");
@@ -65,7 +67,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         if (claim?.Spec.VolumeName == _copyName)
         {
-            return ResultOf(await _objects.GetAsync<PersistentVolume>(null, _copyName));
+            return ResultOf(await client.GetAsync<PersistentVolume>(null, _copyName, _stop));
         }
 
         var backup = spec.File is [_, ..] ? new() { File = spec.File } : await BackupOfAsync(settings, spec);
@@ -76,11 +78,11 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
                 $"claim {spec.Claim} exists; use another name, or --replace to delete its data");
         }
 
-        var source = await _objects.VolumeOfAsync(claim);
+        var source = await operation.Objects.VolumeOfAsync(claim);
         await PodsToStopAsync(spec.Claim);
         var copy = await DownloadAsync(settings, backup, claim, source, spec.Node);
         await _switch.LockAsync(source, copy);
-        await StopPodsAsync(spec.Claim, _objects.DeleteAsync);
+        await StopPodsAsync(spec.Claim, pod => client.DeleteIfExistsAsync(pod, _stop));
         await _switch.CommitAsync(claim, source, copy);
         return ResultOf(copy);
     }
@@ -107,23 +109,24 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         wanted["volumeName"] = _copyName;
         wanted.SetTexts("accessModes", [.. backup.AccessModes.DefaultIfEmpty("ReadWriteOnce")]);
         wanted.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = spec.Size ?? backup.Size;
-        var claim = await _objects.CreateAsync<PersistentVolumeClaim>(operation.Namespace, document, dryRun: true);
+        var claim = await client.CreateAsync<PersistentVolumeClaim>(
+            operation.Namespace, document, _stop, new(DryRun: true));
         var copy = await DownloadAsync(settings, backup, claim, source: null, spec.Node);
-        var storageClass = (await _objects.ListAsync<StorageClass>(null))
+        var storageClass = (await client.ListAsync<StorageClass>(ListQuery.All, _stop))
             .Find(one => one.Metadata.Name == claim.Spec.StorageClassName);
         await _switch.OfferAsync(copy, claimUid: null, storageClass?.ReclaimPolicy ?? "Delete");
-        await _objects.CreateAsync<PersistentVolumeClaim>(operation.Namespace, document);
+        await client.CreateAsync<PersistentVolumeClaim>(operation.Namespace, document, _stop);
         return ResultOf(copy);
     }
 
     private async Task<VolumeCopyStatus> BackupOfAsync(VolumeBackupSettings settings, VolumeRestoreSpec spec)
     {
-        var owner = await _objects.GetAsync<Namespace>(
-            null, spec.BackupNamespace is [_, ..] other ? other : operation.Namespace);
-        var backup = await _objects.GetAsync<VolumeBackup>(owner.Metadata.Name, spec.Backup!);
+        var owner = await client.GetAsync<Namespace>(
+            null, spec.BackupNamespace is [_, ..] other ? other : operation.Namespace, _stop);
+        var backup = await client.GetAsync<VolumeBackup>(owner.Metadata.Name, spec.Backup!, _stop);
 
         // A role with wildcards can write the status, and must not reach another namespace's files that way.
-        var stored = new ClaimBackups(_objects, settings, owner, backup.Spec.Claim, operation.Stop);
+        var stored = new ClaimBackups(client, settings, owner, backup.Spec.Claim, _stop);
         if (backup.Status.File is not { } file || file != stored.Prefix + Path.GetFileName(file))
         {
             throw new VolumeCopyException($"backup {spec.Backup} has no file; choose one that has succeeded");
@@ -146,7 +149,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         var copy = await BeginAsync(claim, source, node);
         using var storage = settings.StorageOf(backup.File!);
-        var (content, sizeBytes) = await storage.ReadAsync(Path.GetFileName(backup.File!), operation.Stop);
+        var (content, sizeBytes) = await storage.ReadAsync(Path.GetFileName(backup.File!), _stop);
         var totalBytes = backup.TotalBytes ?? sizeBytes;
         try
         {
@@ -170,8 +173,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         Task DecryptAsync(Stream archive) => StreamPipe.CountAsync(content, Report,
             counted => AgeFile.DecryptAsync(
-                counted, archive, settings.Keys, VolumeBackupSettings.KeyFlag, operation.Stop),
-            operation.Stop, StorageIdleTimeout);
+                counted, archive, settings.Keys, VolumeBackupSettings.KeyFlag, _stop),
+            _stop, StorageIdleTimeout);
 
         // The file is compressed, so its progress is scaled to the size of the data.
         void Report(long readBytes) =>
@@ -198,7 +201,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
     private async Task<List<Pod>> PodsToStopAsync(string claim)
     {
-        var pods = (await _objects.PodsOfAsync(operation.Namespace, claim)).FindAll(pod => pod.IsBound);
+        var pods = (await operation.Objects.PodsOfAsync(operation.Namespace, claim)).FindAll(pod => pod.IsBound);
         return pods.Find(pod => pod.IsAlive && (pod.Metadata.ControllerRef is null || pod.Spec.Volumes.Any(
             volume => volume.Ephemeral is not null && volume.ClaimNameIn(pod.Metadata.Name) == claim))) is { } lost
             ? throw new VolumeCopyException(
@@ -213,14 +216,14 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         foreach (var pod in pods)
         {
             operation.Step = $"stopping pod {pod.Metadata.Name}";
-            if (await _objects.FindAsync<Node>(null, pod.Spec.NodeName!) is { IsReady: false })
+            if (await client.FindAsync<Node>(null, pod.Spec.NodeName!, _stop) is { IsReady: false })
             {
                 operation.Step += $"; if its node is lost for good, run: kubectl delete node {pod.Spec.NodeName}";
             }
 
-            await Poll.UntilAsync(() => _objects.FindAsync<Pod>(operation.Namespace, pod.Metadata.Name),
+            await Poll.UntilAsync(() => client.FindAsync<Pod>(operation.Namespace, pod.Metadata.Name, _stop),
                 current => current?.Metadata.Uid != pod.Metadata.Uid || current.IsFinished,
-                TimeSpan.FromMilliseconds(250), Timeout.InfiniteTimeSpan, operation.Time, operation.Stop);
+                TimeSpan.FromMilliseconds(250), Timeout.InfiniteTimeSpan, operation.Time, _stop);
         }
     }
 
@@ -228,7 +231,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     {
         try
         {
-            await client.EvictAsync(VolumeObjects.KeyOf(pod), pod.Metadata.Uid, operation.Stop);
+            await client.EvictAsync(pod.ToKey(), pod.Metadata.Uid, _stop);
         }
         catch (ApiException gone) when (gone.IsNotFound)
         {

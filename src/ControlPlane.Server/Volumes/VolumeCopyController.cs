@@ -95,7 +95,7 @@ internal sealed class VolumeCopyController : IController
 
         var inUse = pending.Select(item => item.Uid).Concat(_running.Values.Select(running => running.Uid))
             .Select(VolumeSwitch.CopyNameOf).ToHashSet();
-        var cleaner = new VolumeSwitch(new(_context.Client, stop));
+        var cleaner = new VolumeSwitch(_context.Client, stop);
         await tasks.ForEachAsync(Name, _volumes.Cache.All(), item => item.Name, async item =>
         {
             var volume = item.As<PersistentVolume>();

@@ -3,8 +3,8 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 
@@ -55,9 +55,9 @@ internal sealed class VolumeOperation(
         // The cache may not show yet that it has ended.
         var current = await client.GetAsync(item.Key, stop);
         if (current.Uid != item.Uid || HasEnded(current)) return null;
-        var phase = "Succeeded";
+        var phase = VolumeCopyPhase.Succeeded;
         var result = new JsonObject();
-        if (RecordOf(current) is VolumeBackup { Status: { Phase: "Succeeded", File: not null } stored })
+        if (RecordOf(current) is VolumeBackup { Status: { Phase: VolumeCopyPhase.Succeeded, File: not null } stored })
         {
             result["file"] = stored.File;
             Progress = new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0);
@@ -65,7 +65,7 @@ internal sealed class VolumeOperation(
         else
         {
             // No pod is stopped for an operation that could not record its end.
-            if (!await PersistAsync("Running", [])) return null;
+            if (!await PersistAsync(VolumeCopyPhase.Running, [])) return null;
             (phase, result) = await CopyAsync(work);
         }
 
@@ -99,7 +99,7 @@ internal sealed class VolumeOperation(
                 reported = (Step, Progress);
 
                 // A lost report must not interrupt the copy.
-                Task report = WriteAsync("Running", new() { ["message"] = Step });
+                Task report = WriteAsync(VolumeCopyPhase.Running, new() { ["message"] = Step });
                 await report.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
@@ -108,12 +108,12 @@ internal sealed class VolumeOperation(
 
         try
         {
-            return ("Succeeded", await running);
+            return (VolumeCopyPhase.Succeeded, await running);
         }
         catch (Exception failure) when (failure is not (StoreUnavailableException or ApiException { Status.Code: 503 }))
         {
             stop.ThrowIfCancellationRequested();
-            return ("Failed", new() { ["message"] = Excerpt.Of(failure.Message, 1000) });
+            return (VolumeCopyPhase.Failed, new() { ["message"] = Excerpt.Of(failure.Message, 1000) });
         }
     }
 
@@ -156,7 +156,7 @@ internal sealed class VolumeOperation(
         if (current.Uid != item.Uid || HasEnded(current)) return false;
         var patch = new JsonObject { ["status"] = status.DeepClone() };
         patch.Metadata()["resourceVersion"] = $"{current.ResourceVersion}";
-        await client.PatchAsync(item.Key, "status", PatchKind.Merge, JsonBytes.Of(patch), WriteQuery.Default, stop);
+        await client.MergePatchAsync(item.Key, patch, stop, subresource: "status");
         return true;
     }
 }

@@ -1,9 +1,11 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Client;
 using ControlPlane.Controllers.PersistentVolumes;
 
 namespace ControlPlane.Server.Volumes;
@@ -12,7 +14,7 @@ namespace ControlPlane.Server.Volumes;
 /// The writes that give a claim a copy as its volume (ADR 144). The claim's <c>volumeName</c> is the commit point:
 /// <see cref="CleanUpAsync"/> reads it, and deletes whichever volume the claim does not have.
 /// </summary>
-internal sealed class VolumeSwitch(VolumeObjects objects)
+internal sealed class VolumeSwitch(IResourceClient client, CancellationToken stop)
 {
     public const string Replaces = LocalVolumeAnnotations.Replaces;
 
@@ -29,7 +31,7 @@ internal sealed class VolumeSwitch(VolumeObjects objects)
         string uid, PersistentVolumeClaim claim, PersistentVolume? source, Func<Task<Node>> chooseNode)
     {
         var name = CopyNameOf(uid);
-        if (await objects.FindAsync<PersistentVolume>(null, name) is { } resumed) return resumed;
+        if (await client.FindAsync<PersistentVolume>(null, name, stop) is { } resumed) return resumed;
         if (source is not null) RequireIdle(source, name);
         var document = VolumeDocument.OfDirectory(claim with { Metadata = claim.Metadata with { Uid = uid } },
             new StorageClass { Metadata = new() { Name = claim.Spec.StorageClassName ?? "" } },
@@ -50,82 +52,88 @@ internal sealed class VolumeSwitch(VolumeObjects objects)
             }
         }
 
-        return await objects.CreateAsync<PersistentVolume>(null, document);
+        return await client.CreateAsync<PersistentVolume>(null, document, stop);
     }
 
     /// <summary>Keeps the scheduler and the agent from starting a pod on the source.</summary>
     public async Task LockAsync(PersistentVolume source, PersistentVolume copy)
     {
-        source = await objects.GetAsync<PersistentVolume>(null, source.Metadata.Name);
+        source = await client.GetAsync<PersistentVolume>(null, source.Metadata.Name, stop);
         RequireIdle(source, copy.Metadata.Name);
         await SetLockAsync(source, copy.Metadata.Name);
     }
 
     /// <summary>Lets the claim have the verified copy.</summary>
     /// <param name="claimUid">Null for a claim that is about to be created.</param>
-    public Task OfferAsync(PersistentVolume copy, string? claimUid, string? policy) => objects.PatchAsync(copy, new()
+    public Task OfferAsync(PersistentVolume copy, string? claimUid, string? policy)
     {
-        ["spec"] = new JsonObject { ["claimRef"] = new JsonObject { ["uid"] = claimUid }, [Policy] = policy },
-    });
+        var spec = new JsonObject { ["claimRef"] = new JsonObject { ["uid"] = claimUid }, [Policy] = policy };
+        return client.MergePatchAsync(copy.ToKey(), new() { ["spec"] = spec }, stop);
+    }
 
     public async Task CommitAsync(PersistentVolumeClaim claim, PersistentVolume source, PersistentVolume copy)
     {
         // Its policy may have changed during the copy.
-        source = await objects.GetAsync<PersistentVolume>(null, source.Metadata.Name);
+        source = await client.GetAsync<PersistentVolume>(null, source.Metadata.Name, stop);
         await OfferAsync(copy, claim.Metadata.Uid, source.Spec.PersistentVolumeReclaimPolicy);
-        var patch = VolumeObjects.Annotating(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
+        var patch = AnnotationPatch(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
         patch["spec"] = new JsonObject { ["volumeName"] = copy.Metadata.Name };
-        await objects.PatchAsync(claim, patch);
+        await client.MergePatchAsync(claim.ToKey(), patch, stop);
     }
 
     /// <summary>Completes or undoes an operation that has ended or was deleted. Idempotent.</summary>
     public async Task CleanUpAsync(string copyName)
     {
-        if (await objects.FindAsync<PersistentVolume>(null, copyName) is not { } copy || !NeedsCleanup(copy)) return;
+        var copy = await client.FindAsync<PersistentVolume>(null, copyName, stop);
+        if (copy is null || !NeedsCleanup(copy)) return;
         var name = copy.Metadata.Annotations![Replaces];
         if (name != "") await UnlockAsync(name, copyName);
-        var source = name == "" ? null : await objects.FindAsync<PersistentVolume>(null, name);
+        var source = name == "" ? null : await client.FindAsync<PersistentVolume>(null, name, stop);
         var claim = copy.Spec.ClaimRef is { Name: { } claimName } owner
-            ? await objects.FindAsync<PersistentVolumeClaim>(owner.Namespace, claimName) : null;
+            ? await client.FindAsync<PersistentVolumeClaim>(owner.Namespace, claimName, stop) : null;
         var isCommitted = claim?.Spec.VolumeName == copyName;
         if (isCommitted && source is not null) await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
         // If the claim is gone, it may have used the copy, which then has the policy that its owner chose.
         if (!isCommitted) await ReleaseAsync(copy, claim is null ? copy.Spec.PersistentVolumeReclaimPolicy : "Delete");
-        if (await objects.FindAsync<PersistentVolume>(null, copyName) is { Metadata.IsBeingDeleted: false })
+        if (await client.FindAsync<PersistentVolume>(null, copyName, stop) is { Metadata.IsBeingDeleted: false })
         {
-            await objects.PatchAsync(copy, VolumeObjects.Annotating(Replaces, null));
+            await client.MergePatchAsync(copy.ToKey(), AnnotationPatch(Replaces, null), stop);
         }
     }
 
     public async Task UnlockAsync(string sourceName, string copyName)
     {
-        var source = await objects.FindAsync<PersistentVolume>(null, sourceName);
+        var source = await client.FindAsync<PersistentVolume>(null, sourceName, stop);
         if (source is not null && LockOf(source) == copyName) await SetLockAsync(source, null);
     }
 
     // A commit rewrites the copy and rejects a released one, so it cannot slip in after the claim was read.
     private async Task ReleaseAsync(PersistentVolume volume, string? policy)
     {
-        var release = new JsonObject { ["status"] = new JsonObject { ["phase"] = "Released" } };
+        var release = new JsonObject { ["status"] = new JsonObject { ["phase"] = VolumePhase.Released } };
         release.Metadata()["resourceVersion"] = $"{volume.Metadata.ResourceVersion}";
-        await objects.PatchAsync(volume, release, "status");
+        await client.MergePatchAsync(volume.ToKey(), release, stop, subresource: "status");
         if (volume.Spec.PersistentVolumeReclaimPolicy != policy)
         {
-            await objects.PatchAsync(volume, new() { ["spec"] = new JsonObject { [Policy] = policy } });
+            var spec = new JsonObject { [Policy] = policy };
+            await client.MergePatchAsync(volume.ToKey(), new() { ["spec"] = spec }, stop);
         }
 
-        if (policy == "Delete") await objects.DeleteAsync(volume);
+        if (policy == "Delete") await client.DeleteIfExistsAsync(volume, stop);
     }
 
     private Task SetLockAsync(PersistentVolume source, string? copyName)
     {
-        var patch = VolumeObjects.Annotating(LocalVolumeAnnotations.ReplacedBy, copyName);
+        var patch = AnnotationPatch(LocalVolumeAnnotations.ReplacedBy, copyName);
         patch.Metadata()["resourceVersion"] = $"{source.Metadata.ResourceVersion}";
-        return objects.PatchAsync(source, patch);
+        return client.MergePatchAsync(source.ToKey(), patch, stop);
     }
 
     public static string? LockOf(PersistentVolume volume) =>
         volume.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.ReplacedBy);
+
+    private static JsonObject AnnotationPatch(string key, string? value) =>
+        new() { ["metadata"] = new JsonObject { ["annotations"] = new JsonObject { [key] = value } } };
 
     private static void RequireIdle(PersistentVolume source, string copyName)
     {

@@ -1,9 +1,11 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Client;
 using ControlPlane.Server.Volumes;
 using ControlPlane.Tests.ApiServer;
 
@@ -11,7 +13,9 @@ namespace ControlPlane.Tests.Backups;
 
 public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
-    private VolumeObjects Objects => new(server.Host.Client, TestContext.Current.CancellationToken);
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    private IResourceClient Client => server.Host.Client;
 
     [Theory]
     [InlineData(0)]
@@ -21,17 +25,17 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
     public async Task After_any_step_of_a_move_cleanup_deletes_only_the_volume_that_the_claim_does_not_have(int count)
     {
         var name = $"v{count}";
-        var mover = new VolumeSwitch(Objects);
-        var claim = await Objects.CreateAsync<PersistentVolumeClaim>("default", Parse($$"""
+        var mover = new VolumeSwitch(Client, Stop);
+        var claim = await Client.CreateAsync<PersistentVolumeClaim>("default", Parse($$"""
             {"metadata": {"name": "{{name}}"}, "spec": {"volumeName": "{{name}}", "accessModes": ["ReadWriteOnce"],
               "resources": {"requests": {"storage": "1Gi"} } } }
-            """));
-        await Objects.PatchAsync(claim, Parse("""{"status": {"phase": "Bound"}}"""), "status");
-        var source = await Objects.CreateAsync<PersistentVolume>(null, Parse($$"""
+            """), Stop);
+        await Client.MergePatchAsync(claim.ToKey(), Parse("""{"status": {"phase": "Bound"}}"""), Stop, "status");
+        var source = await Client.CreateAsync<PersistentVolume>(null, Parse($$"""
             {"metadata": {"name": "{{name}}", "labels": {"a": "b"} },
              "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
               "capacity": {"storage": "9Gi"}, "persistentVolumeReclaimPolicy": "Delete"} }
-            """));
+            """), Stop);
         var copy = await mover.BeginAsync(
             name, claim, source, () => Task.FromResult(new Node { Metadata = new() { Name = "b" } }));
         Assert.Equal(("9Gi", "b"), (copy.Spec.Capacity!["storage"], copy.Metadata.Labels!["a"]));
@@ -45,7 +49,7 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
 
         // The claim's owner cannot switch to an unverified copy, nor a deposed leader after the cleanup.
         var early = Parse($$"""{"spec": {"volumeName": "{{copy.Metadata.Name}}"} }""");
-        if (count < 2) await Assert.ThrowsAsync<ApiException>(() => Objects.PatchAsync(claim, early));
+        if (count < 2) await Assert.ThrowsAsync<ApiException>(() => Client.MergePatchAsync(claim.ToKey(), early, Stop));
         await mover.CleanUpAsync(copy.Metadata.Name);
         await mover.CleanUpAsync(copy.Metadata.Name);
         if (count < 3)
@@ -55,10 +59,10 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
             await mover.UnlockAsync(name, copy.Metadata.Name);
         }
 
-        var kept = Assert.Single(await Objects.ListAsync<PersistentVolume>(null),
+        var kept = Assert.Single(await Client.ListAsync<PersistentVolume>(ListQuery.All, Stop),
             volume => volume.Metadata.Name.EndsWith(name) && !volume.Metadata.IsBeingDeleted).Metadata;
         Assert.Equal(count < 3 ? name : copy.Metadata.Name, kept.Name);
-        Assert.Equal(kept.Name, (await Objects.GetAsync<PersistentVolumeClaim>("default", name)).Spec.VolumeName);
+        Assert.Equal(kept.Name, (await Client.GetAsync<PersistentVolumeClaim>("default", name, Stop)).Spec.VolumeName);
         Assert.DoesNotContain(kept.Annotations?.Keys ?? [], key => key.Contains("replace"));
     }
 

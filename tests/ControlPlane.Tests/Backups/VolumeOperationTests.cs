@@ -152,7 +152,7 @@ public sealed class VolumeOperationTests : IDisposable
 
     private (ClaimBackups Stored, Dictionary<string, string> Files) StoreBackups(int retained, string names)
     {
-        var stored = new ClaimBackups(new(_api, Stop), new(_scratch.DirectoryPath, [], retained),
+        var stored = new ClaimBackups(_api, new(_scratch.DirectoryPath, [], retained),
             _api.Find<Namespace>(null, "ns")!, "data", Stop);
         var files = new Dictionary<string, string>();
         Directory.CreateDirectory(_scratch[stored.Prefix]);
