@@ -7,6 +7,7 @@ using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tooling.Messages;
 
@@ -77,9 +78,15 @@ internal sealed partial class Applier(
         var key = new ResourceKey(resource, target, manifest.Name);
         try
         {
-            return Mode.IsServerSide
-                ? await ApplyOnServerAsync(key, Manifests.Bytes(WithoutServerFields(body)!), cancellationToken)
-                : await ApplyAsync(key, WithoutServerFields(LastApplied.Annotate(body))!, cancellationToken);
+            if (Mode.IsServerSide)
+            {
+                return await ApplyOnServerAsync(key, Manifests.Bytes(WithoutServerFields(body)!), cancellationToken);
+            }
+
+            var annotated = WithoutServerFields(LastApplied.Annotate(body))!;
+            return await client.RetryOnConflictAsync(
+                key, current => ApplyOnClientAsync(key, annotated, current, cancellationToken), cancellationToken,
+                ConflictsMax);
         }
         catch (ApiException rejection)
         {
@@ -107,7 +114,7 @@ internal sealed partial class Applier(
             try
             {
                 // Take over the fields of client-side apply. The next apply removes those that the manifest omits.
-                await client.PatchAsync(key, null, PatchKind.Merge, Manifests.Bytes(upgrade), Write, cancellationToken);
+                await client.MergePatchAsync(key, upgrade, cancellationToken, query: Write);
             }
             catch (ApiException raced) when (raced.IsConflict && upgrades < ConflictsMax)
             {
@@ -117,45 +124,30 @@ internal sealed partial class Applier(
         }
     }
 
-    private async Task<Applied> ApplyAsync(ResourceKey key, JsonObject annotated, CancellationToken cancellationToken)
+    private async Task<Applied> ApplyOnClientAsync(
+        ResourceKey key, JsonObject annotated, ResourceObject? current, CancellationToken cancellationToken)
     {
-        for (var conflicts = 0; ; conflicts++)
+        if (current is null)
         {
-            try
-            {
-                ResourceObject current;
-                try
-                {
-                    current = await client.GetAsync(key, cancellationToken);
-                }
-                catch (ApiException absent) when (absent.IsNotFound)
-                {
-                    var created = Manifests.Bytes(WithoutNulls(annotated)!);
-                    return new(await client.CreateAsync(key.Resource, key.Namespace,
-                        created, Write, cancellationToken), "created");
-                }
-
-                var document = current.ToDocument();
-                var wanted = ThreeWayMerge.Merge(
-                    WithoutServerFields(LastApplied.Of(document)), annotated, document, key.Resource);
-                var patch = ThreeWayMerge.Difference(document, wanted);
-                if (patch.Count == 0) return new(current, "unchanged");
-                // A merge patch replaces whole lists, so it is only valid for the version that it was computed from.
-                if (patch["metadata"] is not JsonObject metadata) patch["metadata"] = metadata = [];
-                metadata["resourceVersion"] = current.ResourceVersion.ToString();
-                var patched = await client.PatchAsync(key,
-                    null, PatchKind.Merge, Manifests.Bytes(patch), Write, cancellationToken);
-                // Write-only fields (a Secret's stringData) always look changed here, so rely on the server's
-                // resourceVersion.
-                return new(patched, !isDryRun
-                    && patched.ResourceVersion == current.ResourceVersion ? "unchanged" : "configured");
-            }
-            catch (ApiException raced) when ((raced.IsConflict || raced.IsAlreadyExists) && conflicts < ConflictsMax)
-            {
-                // The object was modified or created since the read. Retry.
-                continue;
-            }
+            var json = Manifests.Bytes(WithoutNulls(annotated)!);
+            var created = await client.CreateAsync(key.Resource, key.Namespace, json, Write, cancellationToken);
+            return new(created, "created");
         }
+
+        var document = current.ToDocument();
+        var lastApplied = WithoutServerFields(LastApplied.Of(document));
+        var wanted = ThreeWayMerge.Merge(lastApplied, annotated, document, key.Resource);
+        var patch = ThreeWayMerge.Difference(document, wanted);
+        if (patch.Count == 0) return new(current, "unchanged");
+
+        // A merge patch replaces whole lists, so it is only valid for the version that it was computed from.
+        if (patch["metadata"] is not JsonObject metadata) patch["metadata"] = metadata = [];
+        metadata["resourceVersion"] = current.ResourceVersion.ToString();
+        var patched = await client.MergePatchAsync(key, patch, cancellationToken, query: Write);
+
+        // Write-only fields (a Secret's stringData) always look changed here, so rely on the server's resourceVersion.
+        var isUnchanged = !isDryRun && patched.ResourceVersion == current.ResourceVersion;
+        return new(patched, isUnchanged ? "unchanged" : "configured");
     }
 
     /// <exception cref="ManifestException">The server does not serve the kind.</exception>

@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.Client;
 
 namespace ControlPlane.Tooling.Applying;
 
@@ -48,7 +48,7 @@ internal sealed class DryRun(IResourceClient client, ServedResources resources, 
         var applier = ApplierOf(client);
         var resource = await applier.ResourceOf(manifest, cancellationToken);
         var key = new ResourceKey(resource, applier.NamespaceFor(manifest, resource), manifest.Name);
-        if (_copy is not null && (key.Name.Length == 0 || !await ExistsAsync(key, cancellationToken)))
+        if (_copy is not null && (key.Name.Length == 0 || await client.FindAsync(key, cancellationToken) is null))
         {
             AuthorizeCreate?.Invoke(key);
             if (!KindTable.Served.TryFind(resource.Kind, out _)) return null;
@@ -81,19 +81,6 @@ internal sealed class DryRun(IResourceClient client, ServedResources resources, 
         {
             var list = await (CopySource ?? client).ListAsync(resource, ListQuery.All, cancellationToken);
             foreach (var item in list.Items) await copy.PutAsync(item, cancellationToken);
-        }
-    }
-
-    private async Task<bool> ExistsAsync(ResourceKey key, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await client.GetAsync(key, cancellationToken);
-            return true;
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return false;
         }
     }
 }

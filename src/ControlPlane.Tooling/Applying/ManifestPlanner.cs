@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Tooling.Messages;
 
@@ -90,16 +91,9 @@ internal static class ManifestPlanner
     private static async Task<bool> HasSameTemplateAsync(
         IResourceClient client, ResourceObject applied, CancellationToken cancellationToken)
     {
-        try
-        {
-            var current = (await client.GetAsync(applied.Key, cancellationToken)).ToDocument();
-            return applied.Resource.Kind == Pod.Resource.Kind || JsonNode.DeepEquals(
-                WorkloadPods.TemplateOf(current), WorkloadPods.TemplateOf(applied.ToDocument()));
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return false;
-        }
+        if (await client.FindAsync(applied.Key, cancellationToken) is not { } current) return false;
+        return applied.Resource.Kind == Pod.Resource.Kind || JsonNode.DeepEquals(
+            WorkloadPods.TemplateOf(current.ToDocument()), WorkloadPods.TemplateOf(applied.ToDocument()));
     }
 
     /// <summary>Adds the claims that controllers would create from templates for new pods.</summary>

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
@@ -150,8 +151,9 @@ internal sealed record AppReleaser(
         catch (ApiException unknown) when (unknown.Status.Code >= 500)
         {
             // During an election, a write can succeed although its request fails.
-            if (await Store.FindAsync(Store.KeyOf(ConfigMap.Resource, release.ObjectName), stop) is not { } one) throw;
-            return AppRelease.Of(one);
+            var stored = await Store.Client.FindAsync(Store.KeyOf(ConfigMap.Resource, release.ObjectName), stop);
+            if (stored is null) throw;
+            return AppRelease.Of(stored);
         }
     }
 

@@ -1,13 +1,12 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Platform;
+using ControlPlane.Client;
 using ControlPlane.Tooling.Applying;
 using ControlPlane.Tooling.Messages;
 
@@ -16,6 +15,8 @@ namespace ControlPlane.Tooling.Apps;
 /// <summary>Reads and writes the objects of one app, with the caller's permissions.</summary>
 internal sealed record AppStore(IResourceClient Client, string Namespace, string Name)
 {
+    private const string FieldManager = "controlplane-deploy";
+
     /// <summary>The Secret that users may edit. Each release runs on an immutable copy.</summary>
     public string EnvSecret => $"{Name}-env";
 
@@ -58,7 +59,7 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
     /// <summary>Returns a Secret's base64 values. Only <see cref="EnvSecret"/> may be missing.</summary>
     public async Task<JsonObject> ConfigAsync(string? secret, CancellationToken stop)
     {
-        var found = secret is null ? await FindAsync(KeyOf(Secret.Resource, EnvSecret), stop)
+        var found = secret is null ? await Client.FindAsync(KeyOf(Secret.Resource, EnvSecret), stop)
             : await Client.GetAsync(KeyOf(Secret.Resource, secret), stop);
         return found?.ToDocument().Object("data")?.DeepClone().AsObject() ?? [];
     }
@@ -71,65 +72,36 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         return secret;
     }
 
-    public async Task<ResourceObject?> FindAsync(ResourceKey key, CancellationToken stop)
-    {
-        try
-        {
-            return await Client.GetAsync(key, stop);
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return null;
-        }
-    }
-
+    /// <exception cref="CommandException">The object exists, but is not the app's.</exception>
     public async Task<ResourceObject?> FindOwnAsync(ResourceKey key, CancellationToken stop)
     {
-        var found = await FindAsync(key, stop);
-        return found is null || key == KeyOf(Secret.Resource, EnvSecret)
-            || found.ToDocument().Text("metadata", "labels", AppVersion.AppLabel) == Name ? found
-            : throw new CommandException($"{ObjectLabel.Of(found)} exists and does not belong to the app "
-                + $"\"{Name}\"; delete it, or choose another --name");
+        var found = await Client.FindAsync(key, stop);
+        if (found is not null) RequireOwn(key, found);
+        return found;
     }
 
     public Task<ResourceObject> CreateAsync(
         ResourceDescriptor resource, JsonObject document, CancellationToken stop, bool isDryRun = false) =>
-        Client.CreateAsync(resource, Namespace, JsonBytes.Of(document), new("controlplane-deploy", isDryRun), stop);
+        Client.CreateAsync(resource, Namespace, JsonBytes.Of(document), new(FieldManager, isDryRun), stop);
 
     /// <param name="change">Returns the wanted object, given the stored one or null. Repeated on a conflict.</param>
-    public async Task<ResourceObject> WriteAsync(
+    public Task<ResourceObject> WriteAsync(
         ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop, bool isDryRun = false)
     {
-        return (await Poll.UntilAsync(WriteOnceAsync, written => written is not null, ProcessFollower.PollInterval,
-            Timeout.InfiniteTimeSpan, TimeProvider.System, stop))!;
+        return Client.RetryOnConflictAsync(key, WriteOnceAsync, stop, pause: ProcessFollower.PollInterval);
 
-        async Task<ResourceObject?> WriteOnceAsync()
+        Task<ResourceObject> WriteOnceAsync(ResourceObject? existing)
         {
-            var existing = await FindOwnAsync(key, stop);
-            var wanted = change(existing?.ToDocument());
-            try
-            {
-                return await (existing is null ? CreateAsync(key.Resource, wanted, stop, isDryRun)
-                    : Client.UpdateAsync(key, null, JsonBytes.Of(wanted), new("controlplane-deploy", isDryRun), stop));
-            }
-            catch (ApiException stale) when (stale.IsConflict)
-            {
-                return null;
-            }
+            if (existing is null) return CreateAsync(key.Resource, change(null), stop, isDryRun);
+            RequireOwn(key, existing);
+            var wanted = change(existing.ToDocument());
+            return Client.UpdateAsync(key, null, JsonBytes.Of(wanted), new(FieldManager, isDryRun), stop);
         }
     }
 
-    public async Task DeleteAsync(ResourceKey key, CancellationToken stop)
-    {
-        try
-        {
-            await Client.DeleteAsync(key, new(DeletePropagation.Background), stop);
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            // Already deleted.
-        }
-    }
+    /// <summary>Deletes an object with its dependents. By default, a Job would leave its pods behind.</summary>
+    public Task DeleteAsync(ResourceKey key, CancellationToken stop) =>
+        Client.DeleteIfExistsAsync(key, new DeleteQuery(DeletePropagation.Background), stop);
 
     /// <summary>Creates a PersistentVolumeClaim unless it exists.</summary>
     public async Task ClaimAsync(string name, string size, CancellationToken stop, bool isDryRun = false)
@@ -147,4 +119,14 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         ["kind"] = kind,
         ["metadata"] = new JsonObject { ["name"] = name, ["labels"] = new JsonObject { [AppVersion.AppLabel] = Name } },
     };
+
+    // A deploy must not overwrite an object that only shares a name with the app. Users may have created the editable
+    // Secret with kubectl, so it needs no label.
+    private void RequireOwn(ResourceKey key, ResourceObject item)
+    {
+        if (key == KeyOf(Secret.Resource, EnvSecret)) return;
+        if (item.ToDocument().Text("metadata", "labels", AppVersion.AppLabel) == Name) return;
+        throw new CommandException($"{ObjectLabel.Of(item)} exists and does not belong to the app "
+            + $"\"{Name}\"; delete it, or choose another --name");
+    }
 }

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Platform;
@@ -52,7 +53,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
         {
             await KeepLockAsync(stop);
             var current = await client.GetAsync(workload.Key, stop);
-            var pods = (await client.ListAsync(Pod.Resource, query, stop)).Items.Select(pod => pod.As<Pod>())
+            var pods = (await client.ListAsync<Pod>(query, stop))
                 .Where(pod => isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsCurrent(pod))
                 .OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => pod.IsReady);
             var worst = pods.FirstOrDefault();
@@ -133,7 +134,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     {
         null => null,
         { IsBound: false } => $"it is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}",
-        { Status.Phase: "Pending" } => $"node {pod.Spec.NodeName} is pulling the image or starting it",
+        { Status.Phase: PodPhase.Pending } => $"node {pod.Spec.NodeName} is pulling the image or starting it",
         _ when process == Procfile.Release => "it is still running",
         { IsReady: true } => "the rollout has not finished",
         _ when process == Procfile.Web => "it is not ready; it must listen on 0.0.0.0:$PORT",
@@ -143,7 +144,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     // Each line is indented and preceded by a line break.
     private async Task<string> ReadLogAsync(Pod? pod, string process, CancellationToken stop)
     {
-        if (pod is null || pod.Status.Phase == "Pending") return "";
+        if (pod is null || pod.Status.Phase == PodPhase.Pending) return "";
         var hasRestarted = StatusOf(pod, process) is { State.Running: not null, RestartCount: > 0 };
         var lines = new List<string>();
         try

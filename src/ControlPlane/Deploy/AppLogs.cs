@@ -28,7 +28,7 @@ internal static class AppLogs
         async Task<IEnumerable<(Pod Pod, ContainerStatus Status)>> ContainersAsync() =>
             from pod in (await app.Store.ListAsync(Pod.Resource, stop)).Select(one => one.As<Pod>())
             from status in pod.Status.ContainerStatuses
-            where pod.Status.Phase != "Pending" && status.Name == (only ?? status.Name)
+            where pod.Status.Phase != PodPhase.Pending && status.Name == (only ?? status.Name)
                 && status.Name == pod.Metadata.Labels?.GetValueOrDefault(AppVersion.ProcessLabel)
             select (pod, status);
 

@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Commands;
 using ControlPlane.Platform;
 using ControlPlane.Tooling.Apps;
@@ -38,10 +39,10 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         {
             var container = pod.Items("spec", "containers").First().Text("name");
             var started = await ProgressIndicator.ShowAsync(terminal, $"starting pod/{key.Name}", Poll.UntilAsync(
-                async () => (await store.Client.GetAsync(key, stop)).As<Pod>(),
-                now => now.Status.Phase != "Pending" || ProcessFollower.FailureOf(now, container) is not null,
+                () => store.Client.GetAsync<Pod>(key.Namespace, key.Name, stop),
+                now => now.Status.Phase != PodPhase.Pending || ProcessFollower.FailureOf(now, container) is not null,
                 ProcessFollower.PollInterval / 2, startTimeout, TimeProvider.System, stop));
-            if (started.Status.Phase != "Running")
+            if (started.Status.Phase != PodPhase.Running)
             {
                 throw new CommandException(PrintableText.Of($"pod/{key.Name} did not start: " + (
                     ProcessFollower.FailureOf(started, container)
