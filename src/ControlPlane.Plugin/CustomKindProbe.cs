@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;
@@ -68,10 +69,10 @@ internal sealed class CustomKindProbe(IResourceClient client, TimeProvider time,
     {
         try
         {
-            return await client.GetAsync(
+            return await client.FindAsync(
                 new(CustomResourceDefinition.Resource, null, kind.QualifiedName), cancellationToken);
         }
-        catch (ApiException rejection) when (rejection.Status.Code is 403 or 404)
+        catch (ApiException denied) when (denied.Status.Code == 403)
         {
             return null;
         }
@@ -80,14 +81,7 @@ internal sealed class CustomKindProbe(IResourceClient client, TimeProvider time,
     // An aggregated API has no definition, and a plug-in may lack the right to read one.
     private async Task<bool> IsServedAsync(ResourceDescriptor kind, CancellationToken cancellationToken)
     {
-        try
-        {
-            await client.ListAsync(kind, new(FieldSelector: "metadata.name=probe"), cancellationToken);
-            return true;
-        }
-        catch (ApiException absent) when (absent.Status.Code == 404)
-        {
-            return false;
-        }
+        var query = new ListQuery(FieldSelector: "metadata.name=probe");
+        return await client.ListAsync(kind, query, cancellationToken).OrNullIfNotFound() is not null;
     }
 }

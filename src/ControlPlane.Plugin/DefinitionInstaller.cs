@@ -31,7 +31,10 @@ internal sealed class DefinitionInstaller(IResourceClient client, string plugin,
     public async Task<bool> InstallAsync(Manifest definition, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(CustomResourceDefinition.Resource, null, definition.Metadata.Name);
-        if (await CreateOrUpdateAsync(key, definition.Document, cancellationToken) is not { } stored) return false;
+        var stored = await client.RetryOnConflictAsync(
+            key, existing => CreateOrUpdateAsync(key, definition.Document, existing, cancellationToken),
+            cancellationToken);
+        if (stored is null) return false;
         var started = time.GetTimestamp();
         while (stored.As<CustomResourceDefinition>() is { IsEstablished: false } pending)
         {
@@ -52,40 +55,30 @@ internal sealed class DefinitionInstaller(IResourceClient client, string plugin,
     }
 
     private async Task<ResourceObject?> CreateOrUpdateAsync(
-        ResourceKey key, JsonObject desired, CancellationToken cancellationToken)
+        ResourceKey key, JsonObject desired, ResourceObject? existing, CancellationToken cancellationToken)
     {
-        while (true)
+        if (existing is null)
         {
-            try
-            {
-                if (await client.FindAsync(key, cancellationToken) is not { } existing)
-                {
-                    var marked = (JsonObject)desired.DeepClone();
-                    marked.Metadata().ObjectOrNew("annotations")[OwnerAnnotation] = plugin;
-                    return await client.CreateAsync(key.Resource, null, Encode(marked), Write, cancellationToken);
-                }
-
-                var current = existing.ToDocument();
-                var patch = PatchFor(existing, desired);
-                if (current.Text("metadata", "annotations", OwnerAnnotation) == plugin)
-                {
-                    return await client.PatchAsync(key, null, PatchKind.Merge, Encode(patch), Write, cancellationToken);
-                }
-
-                var isSame = JsonNode.DeepEquals(MergePatch.Apply(current, patch)["spec"], current["spec"]);
-                logger.Log(
-                    isSame ? LogLevel.Information : LogLevel.Warning,
-                    "the CRD {Name} {Comparison} the record and is used as it is, because it is not marked as this"
-                        + " plug-in's. If it is another's, add IsExternal = true to [Resource]. If it is this"
-                        + " plug-in's, run `kubectl annotate --overwrite crd {Definition} {Marker}` and restart it",
-                    key.Name, isSame ? "matches" : "differs from", key.Name, $"{OwnerAnnotation}={plugin}");
-                return null;
-            }
-            catch (ApiException raced) when (raced.IsConflict || raced.IsAlreadyExists)
-            {
-                continue;
-            }
+            var marked = (JsonObject)desired.DeepClone();
+            marked.Metadata().ObjectOrNew("annotations")[OwnerAnnotation] = plugin;
+            return await client.CreateAsync(key.Resource, null, JsonBytes.Of(marked), Write, cancellationToken);
         }
+
+        var current = existing.ToDocument();
+        var patch = PatchFor(existing, desired);
+        if (current.Text("metadata", "annotations", OwnerAnnotation) == plugin)
+        {
+            return await client.MergePatchAsync(key, patch, cancellationToken, query: Write);
+        }
+
+        var isSame = JsonNode.DeepEquals(MergePatch.Apply(current, patch)["spec"], current["spec"]);
+        logger.Log(
+            isSame ? LogLevel.Information : LogLevel.Warning,
+            "the CRD {Name} {Comparison} the record and is used as it is, because it is not marked as this"
+                + " plug-in's. If it is another's, add IsExternal = true to [Resource]. If it is this"
+                + " plug-in's, run `kubectl annotate --overwrite crd {Definition} {Marker}` and restart it",
+            key.Name, isSame ? "matches" : "differs from", key.Name, $"{OwnerAnnotation}={plugin}");
+        return null;
     }
 
     /// <summary>
@@ -117,6 +110,4 @@ internal sealed class DefinitionInstaller(IResourceClient client, string plugin,
             },
         };
     }
-
-    private static ReadOnlyMemory<byte> Encode(JsonObject document) => JsonBytes.Of(document);
 }

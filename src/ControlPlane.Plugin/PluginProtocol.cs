@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 
 namespace ControlPlane.Plugin;
 
@@ -64,14 +65,7 @@ public static class PluginProtocol
                 continue;
             }
 
-            try
-            {
-                await client.DeleteAsync(key, DeleteQuery.Default, cancellationToken);
-            }
-            catch (ApiException absent) when (absent.IsNotFound)
-            {
-                continue;
-            }
+            await client.DeleteIfExistsAsync(key, cancellationToken);
         }
     }
 

@@ -8,6 +8,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 
 namespace ControlPlane.PluginHosting;
 
@@ -68,18 +69,9 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
     }
 
     /// <summary>Returns a plug-in's head Secret, or null if there is none.</summary>
-    public static async Task<ResourceObject?> FindHeadAsync(
-        IResourceClient client, string name, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await client.GetAsync(HeadOf(name), cancellationToken);
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return null;
-        }
-    }
+    public static Task<ResourceObject?> FindHeadAsync(
+        IResourceClient client, string name, CancellationToken cancellationToken) =>
+        client.FindAsync(HeadOf(name), cancellationToken);
 
     /// <summary>Stores the files of a directory. They take effect only in <see cref="ActivateAsync"/>.</summary>
     /// <exception cref="IOException">The files are too large.</exception>
@@ -126,9 +118,17 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
     public static async Task<PluginRevision?> ActivateAsync(
         IResourceClient client, string name, PluginRevision revision, CancellationToken cancellationToken)
     {
-        while (true)
+        // The leader writes the plug-in's state to the same Secret.
+        var activated = await client.RetryOnConflictAsync(HeadOf(name), WriteHeadAsync, cancellationToken);
+        if (activated is null) return null;
+
+        var kept = activated.Revisions.SelectMany(one => ChunkKeys(name, one)).ToHashSet();
+        await DeleteAsync(
+            client, name, item => item.As<Secret>().Type == ChunkType && !kept.Contains(item.Key), cancellationToken);
+        return activated.Current;
+
+        async Task<PluginArchive?> WriteHeadAsync(ResourceObject? head)
         {
-            var head = await FindHeadAsync(client, name, cancellationToken);
             var earlier = (head is null ? null : Of(head))?.Revisions ?? [];
             if (earlier is [var current, ..] && current.Content == revision.Content) return null;
             var archive = new PluginArchive(name,
@@ -137,23 +137,9 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
                 .. earlier.Where(one => one.Content != revision.Content).Take(RevisionCountMax - 1),
             ]);
             var body = archive.EncodeHead(head?.ResourceVersion);
-            try
-            {
-                await (head is null
-                    ? client.CreateAsync(Secret.Resource, Namespace, body, Write, cancellationToken)
-                    : client.UpdateAsync(archive.Head, null, body, Write, cancellationToken));
-            }
-            catch (ApiException raced) when (raced.IsConflict || raced.IsAlreadyExists)
-            {
-                // The leader has written the state in between.
-                continue;
-            }
-
-            var kept = archive.Revisions.SelectMany(one => ChunkKeys(name, one)).ToHashSet();
-            await DeleteAsync(
-                client, name, item => item.As<Secret>().Type == ChunkType && !kept.Contains(item.Key),
-                cancellationToken);
-            return archive.Current;
+            if (head is null) await client.CreateAsync(Secret.Resource, Namespace, body, Write, cancellationToken);
+            else await client.UpdateAsync(archive.Head, null, body, Write, cancellationToken);
+            return archive;
         }
     }
 
@@ -166,22 +152,10 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
             Secret.Resource, new(Namespace, LabelSelector: $"{Label}={name}"), cancellationToken);
         // Delete the head first, so that no server looks for a deleted chunk.
         var old = found.Items.Where(predicate).OrderBy(item => Of(item) is null).ToList();
-        foreach (var item in old) await DeleteIfPresentAsync(client, item.Key, cancellationToken);
-        return old.Count;
-    }
 
-    public static async Task DeleteIfPresentAsync(
-        IResourceClient client, ResourceKey key, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await client.DeleteAsync(key, DeleteQuery.Default, cancellationToken);
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            // Both the command and the leader clean up after a plug-in.
-            return;
-        }
+        // Both the command and the leader clean up after a plug-in, so a Secret may already be gone.
+        foreach (var item in old) await client.DeleteIfExistsAsync(item.Key, cancellationToken);
+        return old.Count;
     }
 
     /// <summary>Encodes one of a plug-in's Secrets.</summary>

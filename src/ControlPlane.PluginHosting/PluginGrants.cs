@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Plugin;
 
 namespace ControlPlane.PluginHosting;
@@ -71,7 +72,7 @@ internal static class PluginGrants
     {
         foreach (var resource in Resources)
         {
-            await PluginArchive.DeleteIfPresentAsync(client, KeyOf(resource, plugin), cancellationToken);
+            await client.DeleteIfExistsAsync(KeyOf(resource, plugin), cancellationToken);
         }
     }
 
@@ -86,7 +87,7 @@ internal static class PluginGrants
             {
                 var plugin = item.ToDocument().Text("metadata", "labels", PluginArchive.Label);
                 if (kept.Contains(plugin) || item.Key != KeyOf(resource, plugin)) continue;
-                await PluginArchive.DeleteIfPresentAsync(client, item.Key, cancellationToken);
+                await client.DeleteIfExistsAsync(item.Key, cancellationToken);
             }
         }
     }

@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
@@ -140,7 +141,7 @@ internal sealed class PluginHost : IController
 
         foreach (var orphan in orphans)
         {
-            await PluginArchive.DeleteIfPresentAsync(_context.Client, orphan.Key, cancellationToken);
+            await _context.Client.DeleteIfExistsAsync(orphan.Key, cancellationToken);
         }
 
         _orphansSeenAt = null;

@@ -1,9 +1,8 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Api.Patches;
+using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.Runtime;
@@ -185,9 +184,7 @@ internal sealed class PluginInstance
             if (_state is not { } state || ReferenceEquals(state, reported)) continue;
             await TryAsync("state", async () =>
             {
-                await _context.Client.PatchAsync(
-                    _archive.Head, null, PatchKind.Merge, JsonBytes.Of(state.ToPatch()),
-                    WriteQuery.Default, cancellationToken);
+                await _context.Client.MergePatchAsync(_archive.Head, state.ToPatch(), cancellationToken);
                 reported = state;
             });
         }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
@@ -7,7 +6,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using Microsoft.Extensions.Logging;
 
@@ -106,7 +105,7 @@ public sealed partial class EventRecorder(
         try
         {
             await client.CreateAsync(
-                Event.Resource, series.Namespace, Encode(document), new(FieldManager: series.Component),
+                Event.Resource, series.Namespace, JsonBytes.Of(document), new(FieldManager: series.Component),
                 cancellationToken);
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
@@ -128,22 +127,15 @@ public sealed partial class EventRecorder(
             ["lastTimestamp"] = Timestamps.Format(series.Last),
             ["message"] = series.Message,
         };
-        try
-        {
-            await client.PatchAsync(
-                new(Event.Resource, series.Namespace, series.Name), null, PatchKind.Merge, Encode(patch),
-                new(FieldManager: series.Component), cancellationToken);
-            return true;
-        }
-        catch (ApiException rejection) when (rejection.IsNotFound)
-        {
-            // The event expired and was deleted, so create it again.
-            series.Reset();
-            return false;
-        }
-    }
+        var key = new ResourceKey(Event.Resource, series.Namespace, series.Name);
+        var query = new WriteQuery(FieldManager: series.Component);
+        var patched = await client.MergePatchAsync(key, patch, cancellationToken, query: query).OrNullIfNotFound();
+        if (patched is not null) return true;
 
-    private static ReadOnlyMemory<byte> Encode(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
+        // The event expired and was deleted, so create it again.
+        series.Reset();
+        return false;
+    }
 
     [LoggerMessage(LogLevel.Warning, "dropped {Count} events because the write queue was full")]
     private static partial void LogDropped(ILogger logger, long count);

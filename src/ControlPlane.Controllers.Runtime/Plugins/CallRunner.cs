@@ -68,15 +68,16 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
             : $"the object's results would have {encoded.Length} bytes, and the limit is {ResultsSizeBytesMax}";
         try
         {
-            if (problem is null) live = await StoreAsync(item, cipher.Encrypt(encoded, item.Uid), cancellationToken);
+            if (problem is null)
+            {
+                var written = await StoreAsync(item, cipher.Encrypt(encoded, item.Uid), cancellationToken);
+                if (written is null) return null;
+                live = written;
+            }
         }
         catch (ApiException rejection) when (rejection.Status.Code is 413 or 422)
         {
             problem = rejection.Message;
-        }
-        catch (ApiException rejection) when (rejection.IsNotFound)
-        {
-            return null;
         }
 
         Remove(_pending, item.Key, call.Key);
@@ -112,7 +113,8 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
             ? CallResults.Decode(item.Uid, encoded)
             : new(item.Uid);
 
-    private Task<ResourceObject> StoreAsync(ResourceObject item, string encrypted, CancellationToken cancellationToken)
+    // Returns null if the object has been deleted.
+    private Task<ResourceObject?> StoreAsync(ResourceObject item, string encrypted, CancellationToken cancellationToken)
     {
         // The UID is the only precondition, because the result stays valid whatever else has changed.
         var metadata = new JsonObject
@@ -122,7 +124,7 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
         };
         return context.Client.PatchAsync(
             item.Key, null, PatchKind.Merge, PlanExecutor.Encode(new() { ["metadata"] = metadata }), new(controller),
-            cancellationToken);
+            cancellationToken).OrNullIfNotFound();
     }
 
     private void KeepInMemory(ResourceObject item, PlanStep.Call call, string text, string problem)

@@ -8,9 +8,9 @@ using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Mesos.Protocol;
 using ControlPlane.Mesos.Tasks;
@@ -60,7 +60,7 @@ internal sealed class Registration(ControllerContext context)
         try
         {
             var patch = new JsonObject { ["spec"] = new JsonObject { ["revocable"] = isRevocable } };
-            return await PatchAsync(context.Client, stored.Key, patch, cancellationToken);
+            return await context.Client.MergePatchAsync(stored.Key, patch, cancellationToken, query: Write);
         }
         catch (ApiException rejection) when (isRevocable && rejection.Status.Code == 403)
         {
@@ -103,7 +103,7 @@ internal sealed class Registration(ControllerContext context)
         RequireStreamAccess(user, name.Namespace!);
         var stored = await user.Client.GetAsync(new(Framework.Resource, name.Namespace, name.Name), cancellationToken);
         return stored.As<Framework>().Metadata.Annotations?.GetValueOrDefault(PrincipalAnnotation) == user.Name
-            ? await PatchAsync(user.Client, stored.Key, document, cancellationToken)
+            ? await user.Client.MergePatchAsync(stored.Key, document, cancellationToken, query: Write)
             : throw ApiErrors.ForbiddenPath($"framework {id} belongs to another principal; subscribe without an ID");
     }
 
@@ -118,7 +118,7 @@ internal sealed class Registration(ControllerContext context)
                 : new JsonObject { ["tasks"] = 0 },
         };
         if (version is not null) patch["metadata"] = new JsonObject { ["resourceVersion"] = version };
-        return PatchAsync(context.Client, framework, patch, cancellationToken);
+        return context.Client.MergePatchAsync(framework, patch, cancellationToken, query: Write);
     }
 
     /// <summary>Deletes a framework's offers, so that no call that is still in flight can launch a task.</summary>
@@ -128,29 +128,11 @@ internal sealed class Registration(ControllerContext context)
             Offer.Resource, new(framework.Namespace, $"{Framework.Label}={framework.Name}"), cancellationToken);
         foreach (var offer in offers.Items)
         {
-            await DeleteIfPresentAsync(context.Client, offer.Key, new(), cancellationToken);
-        }
-    }
-
-    public static async Task DeleteIfPresentAsync(
-        IResourceClient client, ResourceKey key, DeleteQuery query, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await client.DeleteAsync(key, query, cancellationToken);
-        }
-        catch (ApiException gone) when (gone.IsNotFound)
-        {
-            return;
+            await context.Client.DeleteIfExistsAsync(offer.Key, cancellationToken);
         }
     }
 
     public string NewToken() => $"{context.Random.NextInt64():x16}";
-
-    private static Task<ResourceObject> PatchAsync(
-        IResourceClient client, ResourceKey key, JsonObject patch, CancellationToken cancellationToken) =>
-        client.PatchAsync(
-            key, null, PatchKind.Merge, JsonBytes.Of(patch), Write, cancellationToken);
 
     /// <summary>Returns the namespaces in which the account can use a role, its own first. Never empty.</summary>
     private async Task<List<string>> NamespacesAsync(

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
+using ControlPlane.Client;
 using ControlPlane.Mesos.Protocol;
 using ControlPlane.Mesos.Tasks;
 
@@ -82,8 +83,7 @@ internal sealed class TaskLauncher(FrameworkCache cache, EventStream events, IRe
         {
             // The pod of a finished task is kept for its logs until the ID is reused.
             if (find(group.Tasks[0].TaskId.Value) is not { Index: 0, Pod: { IsFinished: true } old }) continue;
-            await Registration.DeleteIfPresentAsync(client, new(Pod.Resource, cache.Key.Namespace, old.Metadata.Name),
-                new(Uid: old.Metadata.Uid), cancellationToken);
+            await client.DeleteAsync(old.ToKey(), new(Uid: old.Metadata.Uid), cancellationToken).OrNullIfNotFound();
         }
 
         if (await RespondAsync(offer, valid, false, cancellationToken) is not { } error) return true;

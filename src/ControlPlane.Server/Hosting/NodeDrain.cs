@@ -1,10 +1,10 @@
 using System.Text;
-using ControlPlane.Api.Clients;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Patches;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Dashboard.Cluster;
 
@@ -47,16 +47,15 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
 
     public async Task<DrainStep> StepAsync(string node, CancellationToken cancellationToken)
     {
-        await client.PatchAsync(new(Node.Resource, null, node), null, PatchKind.Merge,
-            """{"spec":{"unschedulable":true}}"""u8.ToArray(), WriteQuery.Default, cancellationToken);
+        var cordon = new JsonObject { ["spec"] = new JsonObject { ["unschedulable"] = true } };
+        await client.MergePatchAsync(new(Node.Resource, null, node), cordon, cancellationToken);
         var pods = await PodsOnAsync(node, cancellationToken);
         var reasons = new List<string>();
         foreach (var pod in pods.Where(DrainPlanner.IsMoved))
         {
             try
             {
-                await client.EvictAsync(
-                    new(Pod.Resource, pod.Metadata.Namespace, pod.Metadata.Name), pod.Metadata.Uid, cancellationToken);
+                await client.EvictAsync(pod.ToKey(), pod.Metadata.Uid, cancellationToken);
             }
             catch (ApiException rejection) when (rejection.Status.Code is 429)
             {
