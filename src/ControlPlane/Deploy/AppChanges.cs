@@ -61,10 +61,9 @@ internal static partial class AppChanges
         AppSession app, (string Process, string? Count)[] changes, CancellationToken stop)
     {
         var version = (await app.Store.CurrentAsync(stop)).Version;
-        var counts = changes.Select(change => !version.LongRunning.Contains(change.Process)
-            ? throw AppReports.NoProcess(change.Process, version.LongRunning)
-            : int.TryParse(change.Count, out var count) && count >= 0 ? count
-            : throw new UsageException($"{change.Process}: \"{change.Count}\" is not a count of 0 or more")).ToList();
+
+        // Check all arguments first, so that a typo changes nothing.
+        var counts = changes.Select(change => CountOf(version, change.Process, change.Count)).ToList();
         foreach (var ((process, _), count) in changes.Zip(counts))
         {
             var key = app.Store.KeyOf(Deployment.Resource, version.NameOf(process));
@@ -135,6 +134,13 @@ internal static partial class AppChanges
         await held.UnlockAsync(stop);
         app.Terminal.Out.WriteLine(keys.Count > 0 ? $"Destroyed {store.Name}"
             : throw new CommandException($"there is no app \"{store.Name}\"; see `controlplane app list`"));
+    }
+
+    private static int CountOf(AppVersion version, string process, string? given)
+    {
+        if (!version.LongRunning.Contains(process)) throw AppReports.NoProcess(process, version.LongRunning);
+        if (int.TryParse(given, out var count) && count >= 0) return count;
+        throw new UsageException($"{process}: \"{given}\" is not a count of 0 or more");
     }
 
     [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_]*\z")]

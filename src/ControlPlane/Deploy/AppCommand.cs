@@ -58,11 +58,13 @@ internal sealed class AppCommand(Terminal terminal)
         var command = new Command("rollback", "Return to the image and config of an earlier release.") { release };
         return Define(command, async (app, parsed, stop) =>
         {
-            int? number = parsed.GetValue(release) is not { } text ? null
-                : int.TryParse(text.TrimStart('v'), out var given) ? given
-                : throw new UsageException($"\"{text}\" is not a release such as v3");
-            await app.AnnounceAsync(await (await app.ReleaserAsync(stop)).RollBackAsync(number, stop), stop);
+            var number = parsed.GetValue(release) is { } text ? NumberOf(text) : (int?)null;
+            var releaser = await app.ReleaserAsync(stop);
+            await app.AnnounceAsync(await releaser.RollBackAsync(number, stop), stop);
         });
+
+        static int NumberOf(string text) => int.TryParse(text.TrimStart('v'), out var number) ? number
+            : throw new UsageException($"\"{text}\" is not a release such as v3");
     }
 
     private Command Set()

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands;
@@ -28,10 +29,10 @@ internal static class AppUrl
     /// <exception cref="CommandException">The proxy reports that the URL does not lead to the release.</exception>
     public static async Task PrintAsync(AppSession app, AppRelease release, CancellationToken stop)
     {
-        var cluster = app.Cluster;
         var terminal = app.Terminal;
         var key = app.Store.KeyOf(IngressView.Resource);
-        var (ingress, status) = await ProgressIndicator.ShowAsync(terminal, "waiting for the Ingress", WaitAsync());
+        var (ingress, status) = await ProgressIndicator.ShowAsync(
+            terminal, "waiting for the Ingress", WaitForAddressAsync(app.Cluster, key, stop));
         if (UrlOf(ingress) is not var (url, address))
         {
             var reason = status
@@ -42,8 +43,9 @@ internal static class AppUrl
             return;
         }
 
-        var probe = await Poll.UntilAsync(ProbeAsync, now => now?.Problem is null, ProcessFollower.PollInterval,
-            UrlProbe.Timeout, TimeProvider.System, stop);
+        // The proxy learns of the new pods a moment after they are ready, so the first probes may fail.
+        var probe = await Poll.UntilAsync(() => ProbeAsync(app, release, url, address, stop),
+            now => now?.Problem is null, ProcessFollower.PollInterval, UrlProbe.Timeout, TimeProvider.System, stop);
         if (probe is null) return;
         url = probe.Url;
         var problem = probe.Problem;
@@ -59,38 +61,42 @@ internal static class AppUrl
         if (isLocal && ApiAddresses.Address(address) is { } ip && IPAddress.IsLoopback(ip)) return;
         terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "
             + $"Without DNS: curl --connect-to ::{address}: {url.AbsoluteUri}");
+    }
 
-        // Returns null, and prints why, if the URL is not meant to serve the release.
-        async Task<UrlProbe?> ProbeAsync()
+    // Returns null, and prints why, if the URL is not meant to serve the release.
+    private static async Task<UrlProbe?> ProbeAsync(
+        AppSession app, AppRelease release, Uri url, string address, CancellationToken stop)
+    {
+        var terminal = app.Terminal;
+        var version = release.Version.VersionOf(Procfile.Web);
+        bool IsCurrent(IReadOnlyDictionary<string, string>? annotations) =>
+            annotations?.GetValueOrDefault(AppVersion.VersionAnnotation) == version;
+        var key = app.Store.KeyOf(Deployment.Resource, release.Version.NameOf(Procfile.Web));
+        var web = (await app.Store.Client.GetAsync(key, stop)).ToDocument()["spec"];
+        if (web.Number("replicas") == 0)
         {
-            var version = release.Version.VersionOf(Procfile.Web);
-            bool IsCurrent(IReadOnlyDictionary<string, string>? annotations) =>
-                annotations?.GetValueOrDefault(AppVersion.VersionAnnotation) == version;
-            var web = (await cluster.Client.GetAsync(
-                app.Store.KeyOf(Deployment.Resource, release.Version.NameOf(Procfile.Web)), stop)).ToDocument()["spec"];
-            if (web.Number("replicas") == 0)
-            {
-                terminal.Out.WriteLine($"web is scaled to 0. To serve {url}, run: controlplane app scale web=1");
-                return null;
-            }
-
-            var pods = (await app.Store.ListAsync(Pod.Resource, stop))
-                .Where(pod => IsCurrent(pod.As<Pod>().Metadata.Annotations)).Select(pod => pod.Uid);
-            var result = await UrlProbe.SendAsync(url, address, [.. pods], stop);
-            var wanted = web.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation);
-            if (!result.IsRefuted || wanted == version) return result;
-            terminal.Out.WriteLine($"A later release is already replacing v{release.Number} at {url}");
+            terminal.Out.WriteLine($"web is scaled to 0. To serve {url}, run: controlplane app scale web=1");
             return null;
         }
 
-        async Task<(JsonObject, string?)> WaitAsync()
-        {
-            var started = TimeProvider.System.GetTimestamp();
-            bool HasFailed(string? latest) =>
-                latest?.StartsWith("waiting") != true && TimeProvider.System.GetElapsedTime(started) > ProblemTimeout;
-            return await Poll.UntilAsync(ReadAsync, now => UrlOf(now.Ingress) is not null || HasFailed(now.Status),
-                ProcessFollower.PollInterval, ProxyTimeout, TimeProvider.System, stop);
-        }
+        var pods = (await app.Store.ListAsync(Pod.Resource, stop))
+            .Where(pod => IsCurrent(pod.As<Pod>().Metadata.Annotations)).Select(pod => pod.Uid);
+        var result = await UrlProbe.SendAsync(url, address, [.. pods], stop);
+        var wanted = web.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation);
+        if (!result.IsRefuted || wanted == version) return result;
+        terminal.Out.WriteLine($"A later release is already replacing v{release.Number} at {url}");
+        return null;
+    }
+
+    // Waits long only while the controller reports that it is waiting too. Any other status will not change by itself.
+    private static async Task<(JsonObject Ingress, string? Status)> WaitForAddressAsync(
+        Cluster cluster, ResourceKey key, CancellationToken stop)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        bool HasFailed(string? latest) =>
+            latest?.StartsWith("waiting") != true && TimeProvider.System.GetElapsedTime(started) > ProblemTimeout;
+        return await Poll.UntilAsync(ReadAsync, now => UrlOf(now.Ingress) is not null || HasFailed(now.Status),
+            ProcessFollower.PollInterval, ProxyTimeout, TimeProvider.System, stop);
 
         async Task<(JsonObject Ingress, string? Status)> ReadAsync()
         {

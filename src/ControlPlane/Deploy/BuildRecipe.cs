@@ -29,16 +29,23 @@ internal sealed record BuildRecipe(string BaseImage, string Command)
         """;
 
     /// <param name="files">The relative paths that go into the image.</param>
-    public static BuildRecipe? Detect(List<string> files) =>
-        files.Contains("go.mod") ? new("golang:1", "go build -o bin/ ./...")
-        : files.Find(file => !file.Contains('/') && Path.GetExtension(file) is ".csproj" or ".fsproj") is { } project
-            ? new("mcr.microsoft.com/dotnet/sdk:10.0", $"dotnet publish './{project.Replace("'", @"'\''")}' "
-                + "-o out --artifacts-path \"$TMPDIR/artifacts\" --disable-build-servers")
-        : files.Contains("requirements.txt") ? Python("-r requirements.txt")
-        : files.Contains("package.json") ? new("node:lts-slim", Node)
-        : files.Contains("pyproject.toml") ? Python(".")
-        : null;
+    public static BuildRecipe? Detect(List<string> files)
+    {
+        // Projects in other languages often have a package.json for their assets, so that file comes late.
+        if (files.Contains("go.mod")) return new("golang:1", "go build -o bin/ ./...");
+        var project = files.Find(file => !file.Contains('/') && Path.GetExtension(file) is ".csproj" or ".fsproj");
+        if (project is not null) return DotNet(project);
+        if (files.Contains("requirements.txt")) return Python("-r requirements.txt");
+        if (files.Contains("package.json")) return new("node:lts-slim", Node);
+        return files.Contains("pyproject.toml") ? Python(".") : null;
+    }
 
+    // All of /app becomes the image's layer, so the intermediate files go elsewhere.
+    private static BuildRecipe DotNet(string project) => new("mcr.microsoft.com/dotnet/sdk:10.0",
+        $"dotnet publish './{project.Replace("'", @"'\''")}' "
+        + "-o out --artifacts-path \"$TMPDIR/artifacts\" --disable-build-servers");
+
+    // Only /app becomes part of the image, so the packages are installed there.
     private static BuildRecipe Python(string what) => new("python:3-slim",
         "PYTHONUSERBASE=/app/.local PIP_BREAK_SYSTEM_PACKAGES=1 python3 -m pip install --user "
         + $"--disable-pip-version-check --no-warn-script-location {what}");

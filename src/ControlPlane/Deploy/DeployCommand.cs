@@ -98,49 +98,31 @@ internal sealed partial class DeployCommand(Terminal terminal)
         if (timeout <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
         using var cluster = options.Connect(parsed, terminal);
         var store = new AppStore(cluster.Client, cluster.Namespace, name);
-        var previous = await store.ListAsync(Deployment.Resource, stop);
-        var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
-        var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
-        var files = AppFiles.List(directory, stop);
-        var recipe = isAdopted && !settings.Document.ContainsKey("build") ? null : BuildRecipe.Detect(files);
-        var build = settings.Document.TextOrNull("build", "command") ?? recipe?.Command ?? "";
-        var declared = settings.Document.TextOrNull("from");
-        if (declared is not null && IsArchive(declared)) declared = Path.GetFullPath(declared, directory);
-        var flags = FlagsOf(parsed, parsed.GetValue(_from) ?? declared, current, previous, cluster.Namespace);
-        string? ValueOf(Option option) => flags.GetValueOrDefault(AnnotationOf(option));
-
-        var port = await PortAsync(ValueOf(_port), cluster, stop);
-        var from = flags[AnnotationOf(_from)] = ValueOf(_from) ?? recipe?.BaseImage ?? DefaultBaseOf(processes);
-        var registry = parsed.GetValue(_registry)?.TrimEnd('/') ?? $"{ImageTag.RegistryHost}/{cluster.Namespace}";
-        var target = ImagePushCommand.ParseName(_registry.Name, $"{registry}/{name}");
-        if (target.Registry == ImageReference.DockerHub && !registry.Contains(ImageReference.DockerHub))
-        {
-            throw new UsageException($"--registry: \"{registry}\" must start with a host, such as ghcr.io/team");
-        }
+        var session = new AppSession(cluster, store, terminal, timeout);
+        var inputs = await ResolveInputsAsync(parsed, session, directory, settings, processes, stop);
+        var target = TargetOf(parsed, store);
 
         using var publisher = await ImagePushCommand.NewPublisherAsync(cluster, MirrorsOf(parsed), terminal, stop);
         var basis = await ProgressIndicator.ShowAsync(
-            terminal, $"reading {PrintableText.Of(from)}", ReadBaseAsync(publisher, from, stop));
-        if (IsArchive(from)) files.Remove(SlashPath.FromLocal(Path.GetRelativePath(directory, from)));
-        var user = settings.Document.Number("user") ?? (isAdopted ? null : DefaultUserOf(basis, port));
+            terminal, $"reading {PrintableText.Of(inputs.From)}", ReadBaseAsync(publisher, inputs.From, stop));
+        var user = settings.Document.Number("user") ?? (inputs.IsAdopted ? null : DefaultUserOf(basis, inputs.Port));
         publisher.Owner = (int)(user ?? 0);
-        var layer = await PackAsync(publisher, directory, files, stop);
-        (isDryRun ? terminal.Error : terminal.Out).WriteLine($"Packed {layer.FileCount} "
-            + $"{(layer.FileCount == 1 ? "file" : "files")} ({ByteSize.Format(layer.SizeBytes)}) on {from}");
-
-        // Pushed by digest: the tag moves only once the release has succeeded.
-        ImageReference Pin(PreparedImage content) => target with { Tag = null, Digest = content.Digest };
+        var layer = await PackAsync(publisher, directory, inputs, isDryRun, stop);
         var image = basis.With(layer, isHome: user > 0);
-        var app = new AppVersion(name, cluster.Namespace, $"{Pin(image)}", processes, port)
+
+        var host = parsed.GetValue(_host);
+        var app = new AppVersion(name, cluster.Namespace, $"{Pin(target, image)}", processes, inputs.Port)
         {
-            Flags = flags,
-            IsHeadless = port == 0 && ValueOf(_port) is null,
-            Host = parsed.GetValue(_host),
-            Hosts = parsed.GetValue(_host) is null ? settings.Document.Texts("hosts") : [],
+            Flags = inputs.Flags,
+            IsHeadless = inputs.IsHeadless,
+            Host = host,
+            Hosts = host is null ? settings.Document.Texts("hosts") : [],
             Settings = settings,
             UserId = user,
-            IsAdopted = isAdopted,
+            IsAdopted = inputs.IsAdopted,
         };
+
+        // The release validates again under its lock. This check fails before minutes are spent on a build.
         await AppRollout.ValidateAsync(store, app, stop);
         if (isDryRun)
         {
@@ -148,18 +130,21 @@ internal sealed partial class DeployCommand(Terminal terminal)
             return;
         }
 
-        if (build.Length > 0)
+        if (inputs.BuildCommand.Length > 0)
         {
-            await ImagePushCommand.PushAsync(publisher, basis, Pin(basis), terminal, stop);
-            var built = await publisher.PackAsync(output => new AppBuild(cluster, store, terminal, timeout)
-                .RunAsync(app with { Image = $"{Pin(basis)}" }, build, layer, output, stop), stop);
+            // The build's pod runs on the base image, so its node must be able to pull that.
+            await ImagePushCommand.PushAsync(publisher, basis, Pin(target, basis), terminal, stop);
+            var build = new AppBuild(cluster, store, terminal, timeout);
+            var onBase = app with { Image = $"{Pin(target, basis)}" };
+            var built = await publisher.PackAsync(
+                output => build.RunAsync(onBase, inputs.BuildCommand, layer, output, stop), stop);
             image = basis.With(built, isHome: true);
         }
 
-        await ImagePushCommand.PushAsync(publisher, image, Pin(image), terminal, stop);
-        var session = new AppSession(cluster, store, terminal, timeout);
-        var release = await (await session.ReleaserAsync(stop)).ReleaseAsync(async () =>
-            new(app with { Image = $"{Pin(image)}" }, await store.ConfigAsync(null, stop), "Deploy"), stop);
+        await ImagePushCommand.PushAsync(publisher, image, Pin(target, image), terminal, stop);
+        var release = await ReleaseAsync(session, app with { Image = $"{Pin(target, image)}" }, stop);
+
+        // AnnounceAsync moves the tag only in the cluster's own registry.
         if (parsed.GetValue(_registry) is not null)
         {
             await ImagePushCommand.PushAsync(publisher, image, target, terminal, stop);
@@ -168,16 +153,73 @@ internal sealed partial class DeployCommand(Terminal terminal)
         await session.AnnounceAsync(release, stop);
     }
 
-    private Task<DirectoryLayer> PackAsync(
-        ImagePublisher publisher, string directory, List<string> files, CancellationToken stop)
+    // A flag takes precedence over Appfile.yaml, that over the last deploy, and that over what the files suggest.
+    private async Task<Inputs> ResolveInputsAsync(ParseResult parsed, AppSession session, string directory,
+        AppSettings settings, SortedDictionary<string, string> processes, CancellationToken stop)
     {
-        if (files.Contains(".env"))
+        var previous = await session.Store.ListAsync(Deployment.Resource, stop);
+        var current = (await session.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+        var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
+        var files = AppFiles.List(directory, stop);
+
+        // An adopted app has run without a build so far, so it gets one only on request.
+        var recipe = isAdopted && !settings.Document.ContainsKey("build") ? null : BuildRecipe.Detect(files);
+        var build = settings.Document.TextOrNull("build", "command") ?? recipe?.Command ?? "";
+
+        var declared = settings.Document.TextOrNull("from");
+        if (declared is not null && IsArchive(declared)) declared = Path.GetFullPath(declared, directory);
+        var flags = FlagsOf(parsed, parsed.GetValue(_from) ?? declared, current, previous, session.Store.Namespace);
+        var givenPort = flags.GetValueOrDefault(AnnotationOf(_port));
+        var port = await PortAsync(givenPort, session.Cluster, stop);
+        var from = flags.GetValueOrDefault(AnnotationOf(_from)) ?? recipe?.BaseImage ?? DefaultBaseOf(processes);
+        flags[AnnotationOf(_from)] = from;
+
+        // An archive in the app's directory must not be packed on top of itself.
+        if (IsArchive(from)) files.Remove(SlashPath.FromLocal(Path.GetRelativePath(directory, from)));
+        return new(files, from, build, port, flags, isAdopted, IsHeadless: port == 0 && givenPort is null);
+    }
+
+    private ImageReference TargetOf(ParseResult parsed, AppStore store)
+    {
+        var registry = parsed.GetValue(_registry)?.TrimEnd('/') ?? $"{ImageTag.RegistryHost}/{store.Namespace}";
+        var target = ImagePushCommand.ParseName(_registry.Name, $"{registry}/{store.Name}");
+
+        // A name without a host means Docker Hub, where the user's code must not end up by accident.
+        if (target.Registry == ImageReference.DockerHub && !registry.Contains(ImageReference.DockerHub))
+        {
+            throw new UsageException($"--registry: \"{registry}\" must start with a host, such as ghcr.io/team");
+        }
+
+        return target;
+    }
+
+    // Images are pushed by digest: the tag moves only once the release has succeeded.
+    private static ImageReference Pin(ImageReference target, PreparedImage image) =>
+        target with { Tag = null, Digest = image.Digest };
+
+    private static async Task<AppRelease> ReleaseAsync(AppSession session, AppVersion app, CancellationToken stop)
+    {
+        var releaser = await session.ReleaserAsync(stop);
+        return await releaser.ReleaseAsync(
+            async () => new(app, await session.Store.ConfigAsync(null, stop), "Deploy"), stop);
+    }
+
+    private async Task<DirectoryLayer> PackAsync(
+        ImagePublisher publisher, string directory, Inputs inputs, bool isDryRun, CancellationToken stop)
+    {
+        if (inputs.Files.Contains(".env"))
         {
             terminal.Error.WriteLine("warning: .env goes into the image; if it has secrets, add it to .dockerignore");
         }
 
-        return ProgressIndicator.ShowAsync(
-            terminal, "packing", Task.Run(() => publisher.Pack(directory, files, stop), stop));
+        var layer = await ProgressIndicator.ShowAsync(
+            terminal, "packing", Task.Run(() => publisher.Pack(directory, inputs.Files, stop), stop));
+
+        // The standard output of a dry run has only the objects, so that it can be piped to `apply`.
+        var output = isDryRun ? terminal.Error : terminal.Out;
+        var noun = layer.FileCount == 1 ? "file" : "files";
+        output.WriteLine($"Packed {layer.FileCount} {noun} ({ByteSize.Format(layer.SizeBytes)}) on {inputs.From}");
+        return layer;
     }
 
     private static async Task<PreparedImage> ReadBaseAsync(
@@ -190,10 +232,12 @@ internal sealed partial class DeployCommand(Terminal terminal)
     }
 
     // A user name can only be resolved on the node, and a privileged port may need root.
-    private static long? DefaultUserOf(PreparedImage basis, int port) =>
-        basis.User is "" or "root" or "0" ? (port is > 0 and < 1024 ? null : AppBuild.DefaultUserId)
-        : int.TryParse(basis.User, out var id) ? id
-        : null;
+    private static long? DefaultUserOf(PreparedImage basis, int port)
+    {
+        var isRoot = basis.User is "" or "root" or "0";
+        if (isRoot) return port is > 0 and < 1024 ? null : AppBuild.DefaultUserId;
+        return int.TryParse(basis.User, out var id) ? id : null;
+    }
 
     // Not by existence: a project may well have a file or directory named "node".
     private static bool IsArchive(string from) => Path.IsPathFullyQualified(from) || ArchivePath().IsMatch(from);
@@ -300,4 +344,10 @@ internal sealed partial class DeployCommand(Terminal terminal)
 
     [GeneratedRegex(@"^[./]|\.(tgz|tar(\.\w+)?)\z")]
     private static partial Regex ArchivePath();
+
+    /// <summary>What a deploy uses, once the flags, settings and defaults are merged.</summary>
+    /// <param name="From">The base image, or the path of its archive.</param>
+    /// <param name="BuildCommand">Empty if there is no build.</param>
+    private sealed record Inputs(List<string> Files, string From, string BuildCommand, int Port,
+        Dictionary<string, string> Flags, bool IsAdopted, bool IsHeadless);
 }

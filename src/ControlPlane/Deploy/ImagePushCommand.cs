@@ -53,9 +53,17 @@ internal static class ImagePushCommand
             var given = parsed.GetValue(name) is { } chosen ? Qualify(chosen) : null;
             using var publisher = await NewPublisherAsync(cluster, RegistryAddresses.Default, terminal, stop);
             var images = await ProgressIndicator.ShowAsync(terminal, "reading", publisher.ReadArchiveAsync(path, stop));
-            IEnumerable<ImageReference> TargetsOf(PreparedImage image) => given is not null ? [given]
-                : image.Names.IsEmpty ? throw new UsageException($"an image in {path} has no name: set one with --name")
-                : image.Names.Select(own => Qualify($"{own.Repository.Split('/')[^1]}:{own.Tag ?? "latest"}"));
+            IEnumerable<ImageReference> TargetsOf(PreparedImage image)
+            {
+                if (given is not null) return [given];
+                if (image.Names.IsEmpty)
+                {
+                    throw new UsageException($"an image in {path} has no name: set one with --name");
+                }
+
+                return image.Names.Select(own => Qualify($"{own.Repository.Split('/')[^1]}:{own.Tag ?? "latest"}"));
+            }
+
             var targets = images.SelectMany(TargetsOf, (image, target) => (image, target))
                 .ToLookup(pair => pair.target, pair => pair.image);
             if (targets.Count == 0) throw new CommandException($"{path} contains no image");

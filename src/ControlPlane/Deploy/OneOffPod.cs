@@ -130,10 +130,14 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
             channel = -1;
         }
 
-        var result = JsonNode.Parse(status.ToArray());
-        var exit = result.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode");
-        return result.Text("status") == "Success" ? 0
-            : int.TryParse(exit.Text("message"), out var code) ? code
-            : throw new CommandException(PrintableText.Of(result.Text("message")));
+        return ExitCodeOf(JsonNode.Parse(status.ToArray()));
+    }
+
+    private static int ExitCodeOf(JsonNode? status)
+    {
+        if (status.Text("status") == "Success") return 0;
+        var exit = status.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode");
+        if (int.TryParse(exit.Text("message"), out var code)) return code;
+        throw new CommandException(PrintableText.Of(status.Text("message")));
     }
 }
