@@ -286,10 +286,14 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
 
         public bool HasFailed => _isOutdated || Volatile.Read(ref _rejection) is not null;
 
-        public PlanOutcome Outcome =>
-            _rejection is not null ? _rejection
-            : _isOutdated ? new PlanOutcome.Outdated(_writes)
-            : new PlanOutcome.Succeeded(_writes);
+        public PlanOutcome Outcome
+        {
+            get
+            {
+                if (_rejection is not null) return _rejection;
+                return _isOutdated ? new PlanOutcome.Outdated(_writes) : new PlanOutcome.Succeeded(_writes);
+            }
+        }
 
         public void RecordRevision(ResourceDescriptor resource, long revision) =>
             _writes.AddOrUpdate(resource.Kind, revision, (_, highest) => Math.Max(highest, revision));

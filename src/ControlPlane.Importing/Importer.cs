@@ -171,14 +171,18 @@ internal sealed class Importer(Func<string, string?> environment)
     }
 
     // Returns why one of the two kinds of apply rejects a manifest that could be created.
-    private static string? ApplyProblemOf(JsonObject manifest, byte[] json) =>
-        json.Length > AnnotationBytesMax - 1024
-            ? "may be too large for the annotation that a plain apply adds; use: kubectl apply --server-side"
-        : manifest.Items("spec", "template", "spec", "containers").SelectMany(container => container.Items("ports")
-            .CountBy(port => $"{port["containerPort"]}/{port.TextOrNull("protocol") ?? "TCP"}"))
-            .FirstOrDefault(port => port.Value > 1).Key is { } repeated
-            ? $"has the container port {repeated} twice, which apply --server-side rejects; use a plain kubectl apply"
-        : null;
+    private static string? ApplyProblemOf(JsonObject manifest, byte[] json)
+    {
+        if (json.Length > AnnotationBytesMax - 1024)
+        {
+            return "may be too large for the annotation that a plain apply adds; use: kubectl apply --server-side";
+        }
+
+        var portCounts = manifest.Items("spec", "template", "spec", "containers").SelectMany(container => container
+            .Items("ports").CountBy(port => $"{port["containerPort"]}/{port.TextOrNull("protocol") ?? "TCP"}"));
+        if (portCounts.FirstOrDefault(port => port.Value > 1).Key is not { } repeated) return null;
+        return $"has the container port {repeated} twice, which apply --server-side rejects; use a plain kubectl apply";
+    }
 
     private static IEnumerable<string> ProblemsOf(byte[] json)
     {
@@ -206,8 +210,12 @@ internal sealed class Importer(Func<string, string?> environment)
     private static IEnumerable<string> FilesIn(DirectoryInfo directory) => directory.EnumerateFileSystemInfos()
         .Where(entry => entry.Name is not (['.', ..] or "node_modules"))
         .OrderBy(entry => entry.Name, StringComparer.Ordinal)
-        .SelectMany(entry => entry is DirectoryInfo inner ? inner.LinkTarget is null ? FilesIn(inner) : []
-            : entry.Extension.ToLowerInvariant() is ".json" or ".yaml" or ".yml" ? [entry.FullName] : []);
+        .SelectMany(entry => entry switch
+        {
+            DirectoryInfo { LinkTarget: null } inner => FilesIn(inner),
+            FileInfo when entry.Extension.ToLowerInvariant() is ".json" or ".yaml" or ".yml" => [entry.FullName],
+            _ => [],
+        });
 
     private static string OverrideOf(string file) => Path.ChangeExtension(file, $"override{Path.GetExtension(file)}");
 

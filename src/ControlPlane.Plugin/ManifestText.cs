@@ -60,10 +60,13 @@ public sealed partial class ManifestText
         var text = value is IFormattable number
             ? number.ToString(format, System.Globalization.CultureInfo.InvariantCulture)
             : value?.ToString() ?? "";
-        var node = format is not null ? text
-            : value is Enum ? text
-            : value is JsonNode given ? given
-            : JsonSerializer.SerializeToNode(value, JsonSerializerOptions.Web);
+        JsonNode? node = value switch
+        {
+            _ when format is not null => text,
+            Enum => text,
+            JsonNode given => given,
+            _ => JsonSerializer.SerializeToNode(value, JsonSerializerOptions.Web),
+        };
         _yaml.Append('\uE000').Append(_values.Count).Append('\uE001');
         _values.Add((node, text, isQuoted));
     }

@@ -57,10 +57,17 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
             return null;
         }
 
-        // Releases up to 0.2 write and read only "version" and "pieces".
-        ImmutableArray<PluginRevision> revisions = data.ContainsKey("revisions")
-            ? [.. EmbeddedJson.Read(Text("revisions")).Items("items").Select(PluginRevision.Of)]
-            : int.TryParse(Text("pieces"), out var count) ? [new(Text("version"), count)] : [];
+        ImmutableArray<PluginRevision> revisions = [];
+        if (data.ContainsKey("revisions"))
+        {
+            revisions = [.. EmbeddedJson.Read(Text("revisions")).Items("items").Select(PluginRevision.Of)];
+        }
+        else if (int.TryParse(Text("pieces"), out var count))
+        {
+            // Releases up to 0.2 write and read only "version" and "pieces".
+            revisions = [new(Text("version"), count)];
+        }
+
         return !revisions.IsEmpty && revisions.All(revision => revision.Version.All(char.IsAsciiHexDigitLower))
             ? new(name, revisions)
             : null;

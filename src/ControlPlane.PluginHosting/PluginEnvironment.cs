@@ -12,11 +12,13 @@ internal static partial class PluginEnvironment
             || (Proxy().IsMatch(pair.Key) && pair.Value?.Contains('@') != true)).ToDictionary();
 
     /// <summary>Returns why users cannot set a variable, or null if they can.</summary>
-    public static string? ProblemOf(string name) =>
-        !ValidName().IsMatch(name) ? "use letters, digits and underscores, and do not start with a digit"
+    public static string? ProblemOf(string name)
+    {
+        if (!ValidName().IsMatch(name)) return "use letters, digits and underscores, and do not start with a digit";
+
         // The programs that switch the user run as root with the same environment.
-        : Reserved().IsMatch(name) ? "the name is reserved; choose another"
-        : null;
+        return Reserved().IsMatch(name) ? "the name is reserved; choose another" : null;
+    }
 
     [GeneratedRegex(@"\A(PATH|LANG|LC_[A-Z]+|TZ|SSL_CERT_(FILE|DIR)|DOTNET_ROOT(_[A-Z0-9]+)?|DOTNET_ROLL_FORWARD)\z")]
     private static partial Regex Harmless();

@@ -14,8 +14,8 @@ public sealed class EnvironmentProxy : IWebProxy, ICredentials
     /// <param name="variable">Looks up an environment variable.</param>
     public EnvironmentProxy(Func<string, string?> variable)
     {
-        string? Read(string name) => variable(name) is { Length: > 0 } upper ? upper
-            : variable(name.ToLowerInvariant()) is { Length: > 0 } lower ? lower : null;
+        string? NonEmpty(string name) => variable(name) is { Length: > 0 } value ? value : null;
+        string? Read(string name) => NonEmpty(name) ?? NonEmpty(name.ToLowerInvariant());
         _http = Parse(Read("HTTP_PROXY") ?? Read("ALL_PROXY"));
         _https = Parse(Read("HTTPS_PROXY") ?? Read("ALL_PROXY"));
         _exceptions = (Read("NO_PROXY") ?? "").ToLowerInvariant()

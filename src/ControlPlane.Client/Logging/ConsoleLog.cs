@@ -51,14 +51,18 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
 
     public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
 
-    public ILogger CreateLogger(string category) =>
-        category.StartsWith("ControlPlane", StringComparison.Ordinal) ? this
+    public ILogger CreateLogger(string category)
+    {
+        if (category.StartsWith("ControlPlane", StringComparison.Ordinal)) return this;
+
         // The generic host logs startup failures, which its caller reports more clearly.
-        : category.StartsWith("Microsoft.Extensions.Hosting", StringComparison.Ordinal) ? NullLogger.Instance
+        if (category.StartsWith("Microsoft.Extensions.Hosting", StringComparison.Ordinal)) return NullLogger.Instance;
+
         // Enabling this category at any level creates an Activity and a scope per request. The middleware logs
         // failures.
-        : category == "Microsoft.AspNetCore.Hosting.Diagnostics" ? NullLogger.Instance
-        : new WarningLog(this);
+        if (category == "Microsoft.AspNetCore.Hosting.Diagnostics") return NullLogger.Instance;
+        return new WarningLog(this);
+    }
 
     public void AddProvider(ILoggerProvider provider) =>
         throw new NotSupportedException("additional log providers are not supported");

@@ -104,12 +104,21 @@ internal sealed class Recommender(UsageHistoryReport report, IEnumerable<Resourc
             ? null : Enumerable.Reverse(path).Aggregate(changes, (inner, name) => new() { [name] = inner }));
     }
 
-    private static string? ObstacleOf(ResourceObject workload, JsonObject document, JsonObject? spec) =>
-        workload.Resource == Job.Resource ? "A Job's template is immutable. Use these requests for the next one."
-        : spec.Count("resources") > 0 ? "The pod has pod-level resources. Adjust them together with the containers'."
-        : document.Items("metadata", "ownerReferences").FirstOrDefault(one => one.Flag("controller") == true)
-            is { } owner ? $"Its {owner.Text("kind")} would undo a patch. Set the requests there."
-        : null;
+    private static string? ObstacleOf(ResourceObject workload, JsonObject document, JsonObject? spec)
+    {
+        if (workload.Resource == Job.Resource)
+        {
+            return "A Job's template is immutable. Use these requests for the next one.";
+        }
+
+        if (spec.Count("resources") > 0)
+        {
+            return "The pod has pod-level resources. Adjust them together with the containers'.";
+        }
+
+        var owner = document.Items("metadata", "ownerReferences").FirstOrDefault(one => one.Flag("controller") == true);
+        return owner is null ? null : $"Its {owner.Text("kind")} would undo a patch. Set the requests there.";
+    }
 
     private static IEnumerable<(string List, JsonObject Container)> LongRunning(JsonObject? spec) =>
         from list in (string[])["containers", "initContainers"]

@@ -175,7 +175,12 @@ internal sealed class YamlComposer
 
             var key = Key(next);
             lines.TryAdd(key, next.Start.Line);
-            var inner = path is null ? null : path.Length == 0 ? key : $"{path}.{key}";
+            var inner = path switch
+            {
+                null => null,
+                "" => key,
+                _ => $"{path}.{key}",
+            };
             if (inner is not null) _positions?.TryAdd(inner, (next.Start.Line, next.Start.Column));
             var value = Node(Next(), depth + 1, inner);
             // Templates often repeat a label with the same value.

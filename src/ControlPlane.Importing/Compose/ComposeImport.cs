@@ -106,10 +106,13 @@ internal sealed partial class ComposeImport
         if (isJob)
         {
             if (policy is not (["no" or "none"] or ["on-failure", ..])) restart.LeaveOut("a Job runs only once");
-            var retries = policy is not ["on-failure", .. var limit]
-                ? order.CanStartEarly(service) ? DependentRetries : 0
-                : limit is not [var text] ? deploy["restart_policy"]["max_attempts"].Integer ?? int.MaxValue
-                : int.TryParse(text, out var count) ? count : throw restart.Invalid("must be like on-failure:3");
+            var retries = policy switch
+            {
+                ["on-failure", var limit] =>
+                    int.TryParse(limit, out var count) ? count : throw restart.Invalid("must be like on-failure:3"),
+                ["on-failure", ..] => deploy["restart_policy"]["max_attempts"].Integer ?? int.MaxValue,
+                _ => order.CanStartEarly(service) ? DependentRetries : 0,
+            };
             return NewJob(pod.Name, Map(("completions", replicas), ("parallelism", replicas),
                 ("backoffLimit", retries), ("suspend", isActive ? null : true), ("template", pod.ToTemplate("Never"))));
         }

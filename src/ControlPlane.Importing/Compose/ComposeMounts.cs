@@ -188,8 +188,10 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         var name = NameOf(declared);
         var type = isSecret ? "secret generic" : "configmap";
         var text = declared["environment"].Text is { } variable ? variables[variable] : declared["content"].Value;
-        var content = text is not null ? Encoding.UTF8.GetBytes(text)
-            : declared["file"].Text is { } file ? ContentOf(declared, SourceFiles.Beside(use.File, file)) : null;
+        byte[]? content = null;
+        if (text is not null) content = Encoding.UTF8.GetBytes(text);
+        else if (declared["file"].Text is { } file) content = ContentOf(declared, SourceFiles.Beside(use.File, file));
+
         if (content is not null) AddFile(name, content, isSecret);
         else declared.Warn($"left out: its content is not here; run: kubectl create {type} {name} --from-file={Key}=…");
         var volume = isSecret ? main.Pod.AddVolume(null, "secret", Map(("secretName", name)))

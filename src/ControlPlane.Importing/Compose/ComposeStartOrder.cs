@@ -60,12 +60,7 @@ internal sealed class ComposeStartOrder
     {
         var (name, condition, field) = dependency;
         var isConverted = _converted.TryGetValue(name, out var other);
-        var problem = !_services.ContainsKey(name) ? $"there is no service {name} to wait for; import its file too"
-            : !isConverted ? $"the dependencies of {name} form a cycle; remove it"
-            : !other.IsActive ? $"{name} gets no pods, so nothing waits for it"
-            : condition == Completed && !other.Reference.StartsWith("job/") ? $"{name} is global and never completes"
-            : null;
-        if (problem is not null)
+        if (ProblemOf() is { } problem)
         {
             field.Warn($"left out: {problem}");
             return null;
@@ -84,6 +79,15 @@ internal sealed class ComposeStartOrder
 
         var state = condition switch { Completed => "Complete", Healthy => "Ready", _ => "Started" };
         return $"{other.Reference}={state}";
+
+        string? ProblemOf()
+        {
+            if (!_services.ContainsKey(name)) return $"there is no service {name} to wait for; import its file too";
+            if (!isConverted) return $"the dependencies of {name} form a cycle; remove it";
+            if (!other.IsActive) return $"{name} gets no pods, so nothing waits for it";
+            var canComplete = other.Reference.StartsWith("job/");
+            return condition == Completed && !canComplete ? $"{name} is global and never completes" : null;
+        }
     }
 
     private static List<Dependency> DependenciesOf(SourceField service)

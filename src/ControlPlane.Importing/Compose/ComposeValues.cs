@@ -8,17 +8,24 @@ namespace ControlPlane.Importing.Compose;
 internal static partial class ComposeValues
 {
     /// <summary>Reads a map, or a list of <c>KEY=VALUE</c>. A key without a value has null.</summary>
-    public static IEnumerable<(string Key, string? Value, SourceField Field)> Pairs(this SourceField field) =>
-        field.IsObject ? field.Members.Select(member => (member.Name, member.Value, member))
-            : field.Items.SelectMany(item => item.IsObject ? item.Pairs()
-                : item.Required.Split('=', 2) is [var key, var value] ? [(key, value, item)]
-                : [(item.Required, null, item)]);
+    public static IEnumerable<(string Key, string? Value, SourceField Field)> Pairs(this SourceField field)
+    {
+        if (field.IsObject) return field.Members.Select(member => (member.Name, member.Value, member));
+        return field.Items.SelectMany(item => item.IsObject ? item.Pairs() : [PairOf(item)]);
+
+        static (string, string?, SourceField) PairOf(SourceField item) =>
+            item.Required.Split('=', 2) is [var key, var value] ? (key, value, item) : (item.Required, null, item);
+    }
 
     /// <summary>Reads a size such as <c>1.5g</c>, in which all units are binary.</summary>
-    public static decimal? SizeBytes(this SourceField field) => field.Text is not { } text ? null
-        : Size().Match(text.Trim().ToLowerInvariant()) is { Success: true } size
-            ? Parse(size.Groups["number"]) * (1L << (10 * " kmgt".IndexOf(size.Groups["unit"].Value)))
-            : throw field.Invalid("must be a size such as 512m or 1.5g");
+    public static decimal? SizeBytes(this SourceField field)
+    {
+        if (field.Text is not { } text) return null;
+        var size = Size().Match(text.Trim().ToLowerInvariant());
+        if (!size.Success) throw field.Invalid("must be a size such as 512m or 1.5g");
+        var unitBytes = 1L << (10 * " kmgt".IndexOf(size.Groups["unit"].Value));
+        return Parse(size.Groups["number"]) * unitBytes;
+    }
 
     /// <summary>Reads a duration such as <c>1m30s</c>, rounded up.</summary>
     public static long? DurationSeconds(this SourceField field)

@@ -89,8 +89,13 @@ internal static partial class TaskFields
     {
         foreach (var one in constraints.Items)
         {
-            List<string> parts = one.IsList ? one.Texts : !one.IsObject ? [.. one.Required.Split(':', 3)]
-                : [one["attribute"].Or(one["fieldName"]).Required, one["operator"].Required, one["value"].Text ?? ""];
+            List<string> parts = one switch
+            {
+                { IsList: true } => one.Texts,
+                { IsObject: true } =>
+                    [one["attribute"].Or(one["fieldName"]).Required, one["operator"].Required, one["value"].Text ?? ""],
+                _ => [.. one.Required.Split(':', 3)],
+            };
             if (parts.Count is not (2 or 3)) throw one.Invalid("must have an attribute, an operator and maybe a value");
             var label = NodeLabelFor(parts[0]);
             var value = parts.ElementAtOrDefault(2) ?? "";
@@ -116,10 +121,19 @@ internal static partial class TaskFields
     }
 
     /// <summary>Returns a cron schedule with Sunday as 0, because Kubernetes rejects 7.</summary>
-    public static string CronOf(SourceField schedule) =>
-        schedule.Required.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [.. var others, var days] ? ""
-            : string.Join(' ', others.Append(string.Join(',', days.Split(',')
-                .Select(day => day == "7" ? "0" : day.EndsWith("-7") ? $"{day[..^1]}6,0" : day))));
+    public static string CronOf(SourceField schedule)
+    {
+        var fields = schedule.Required.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        if (fields is not [.. var others, var days]) return "";
+        return string.Join(' ', others.Append(string.Join(',', days.Split(',').Select(WithSundayAsZero))));
+
+        static string WithSundayAsZero(string day) => day switch
+        {
+            "7" => "0",
+            [.., '-', '7'] => $"{day[..^1]}6,0",
+            _ => day,
+        };
+    }
 
     public static string NodeLabelFor(string attribute) => attribute switch
     {

@@ -96,10 +96,17 @@ internal static class TaskSandbox
         TaskFields.WarnOfMesosNames(file);
         var options = file.IsObject ? file : null;
         var name = options?["destPath"].Or(options["outputFile"]).Text ?? url.Segments[^1].Trim('/');
-        var unpack = TarEndings.Any(name.EndsWith) ? "tar xf"
-            : name.EndsWith(".zip") ? "unzip -oq" : name.EndsWith(".gz") ? "gunzip -f" : null;
-        var then = options?["executable"].Flag == true ? "chmod +x"
-            : unpack is null || options?["extract"].Flag == false ? null : unpack;
+        var unpack = name switch
+        {
+            _ when TarEndings.Any(name.EndsWith) => "tar xf",
+            _ when name.EndsWith(".zip") => "unzip -oq",
+            _ when name.EndsWith(".gz") => "gunzip -f",
+            _ => null,
+        };
+        string? then = null;
+        if (options?["executable"].Flag == true) then = "chmod +x";
+        else if (unpack is not null && options?["extract"].Flag != false) then = unpack;
+
         var fetcher = container.Pod.AddContainer(
             $"fetch-{container.Pod.Spec.Count("initContainers")}", container.HasImage ? FetcherImage : null, true);
         fetcher.Json["command"] =

@@ -66,10 +66,16 @@ internal sealed class SourceField
     public string Required => Text ?? throw Error("is missing; add it");
 
     /// <summary>Also accepts a number in quotes.</summary>
-    public decimal? Number => Text is null ? null
-        : decimal.TryParse(Text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number)
-            && number is >= 0 and <= NumberMax ? number
-        : throw Invalid("must be a number such as 2 or 0.5, and not negative");
+    public decimal? Number
+    {
+        get
+        {
+            if (Text is null) return null;
+            var isNumber = decimal.TryParse(Text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number);
+            if (isNumber && number is >= 0 and <= NumberMax) return number;
+            throw Invalid("must be a number such as 2 or 0.5, and not negative");
+        }
+    }
 
     public long? Integer => Number % 1 > 0 ? throw Invalid("must be a whole number") : (long?)Number;
 
@@ -94,8 +100,16 @@ internal sealed class SourceField
     public List<SourceField> Members => ReadIfEmpty([.. Fields?.Select(member => this[member.Key]) ?? []]);
 
     /// <summary>The paths of the outermost fields of which nothing was read.</summary>
-    public IEnumerable<string> Unread => _isRead || !Exists ? []
-        : Path != "" && !_isPartlyRead ? [Path] : (IsList ? Items : Members).SelectMany(child => child.Unread);
+    public IEnumerable<string> Unread
+    {
+        get
+        {
+            if (_isRead || !Exists) return [];
+            if (Path != "" && !_isPartlyRead) return [Path];
+            var children = IsList ? Items : Members;
+            return children.SelectMany(child => child.Unread);
+        }
+    }
 
     private SourceField? Parent { get; init; }
 

@@ -163,7 +163,12 @@ internal sealed class EventStream(FrameworkCache cache, string role, TimeProvide
         }
 
         resources.RemoveAll(resource => resource is { Scalar.Value: 0 } or { Ranges.Range.Count: 0 });
-        resources.ForEach(resource => (resource.Role, resource.AllocationInfo) = ("*", allocation));
+        foreach (var resource in resources)
+        {
+            resource.Role = "*";
+            resource.AllocationInfo = allocation;
+        }
+
         var attributes = offer.Spec.NodeLabels?.Select(label =>
             new AgentAttribute { Name = label.Key, Type = ValueKind.Text, Text = new() { Value = label.Value } });
         return new()

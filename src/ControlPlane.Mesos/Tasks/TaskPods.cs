@@ -127,8 +127,12 @@ internal static class TaskPods
     private static ImmutableArray<string> EnvOf(CommandInfo command) => command.Environment?.Variables is [_, ..] all
         ? ["env", "--", .. all.Select(variable => Literal($"{variable.Name}={variable.Value}"))] : [];
 
-    private static ImmutableArray<string> ProgramOf(CommandInfo command) =>
-        command.Shell ? ["/bin/sh", "-c", Literal(command.Value)] : command.Value == "" ? [] : [Literal(command.Value)];
+    private static ImmutableArray<string> ProgramOf(CommandInfo command) => command switch
+    {
+        { Shell: true } => ["/bin/sh", "-c", Literal(command.Value)],
+        { Value: "" } => [],
+        _ => [Literal(command.Value)],
+    };
 
     /// <param name="includeProgram">Whether the arguments start with argv[0], as they do except for Docker.</param>
     private static ImmutableArray<string> ArgumentsOf(CommandInfo command, bool includeProgram) =>

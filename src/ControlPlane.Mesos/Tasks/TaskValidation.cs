@@ -14,13 +14,18 @@ internal static class TaskValidation
 
     /// <param name="executor">The executor of a task group, or null for a single task.</param>
     /// <returns>Null if the tasks are valid.</returns>
-    public static string? ProblemOf(IReadOnlyList<TaskInfo> tasks, ExecutorInfo? executor, OfferSpec offer) =>
-        executor?.Command is not null ? CustomExecutor
-        : tasks.Count > GroupSizeMax ? $"a task group has at most {GroupSizeMax} tasks"
-        : tasks.DistinctBy(task => (TaskPods.ImageOf(task) is null, TaskPods.IsBridged(task))).Count() > 1
-            ? "the tasks of a group must have the same network, and either all or none must have an image"
-        : ProblemOf(executor?.Container)
+    public static string? ProblemOf(IReadOnlyList<TaskInfo> tasks, ExecutorInfo? executor, OfferSpec offer)
+    {
+        if (executor?.Command is not null) return CustomExecutor;
+        if (tasks.Count > GroupSizeMax) return $"a task group has at most {GroupSizeMax} tasks";
+        if (tasks.DistinctBy(task => (TaskPods.ImageOf(task) is null, TaskPods.IsBridged(task))).Count() > 1)
+        {
+            return "the tasks of a group must have the same network, and either all or none must have an image";
+        }
+
+        return ProblemOf(executor?.Container)
             ?? tasks.Select(task => ProblemOf(task, offer)).FirstOrDefault(problem => problem is not null);
+    }
 
     private static string? ProblemOf(TaskInfo task, OfferSpec offer) => task switch
     {

@@ -48,7 +48,12 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
             [
                 member.Id == leadership.Self ? $"{member.Name} (this server)" : member.Name,
                 member.Role.ToString().ToLowerInvariant(),
-                !member.HasStarted ? "not started" : member.UnreachableSince is null ? "reachable" : "✕ unreachable",
+                member switch
+                {
+                    { HasStarted: false } => "not started",
+                    { UnreachableSince: null } => "reachable",
+                    _ => "✕ unreachable",
+                },
                 newest - member.MatchIndex is { } lag ? $"{lag} entries" : "shown on the leader",
             ])]);
     }

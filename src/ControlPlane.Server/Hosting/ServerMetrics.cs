@@ -35,8 +35,11 @@ internal static class ServerMetrics
                 ("admin", ExpiryOf(identity.Admin.CertificatePem)),
             ]);
         page.Add("controlplane_backup_last_success_timestamp_seconds", "When the last backup succeeded, or 0.",
-            () => Backup() is not { } status ? null
-                : status.TryGetTime(out var time, "lastSuccessTime") ? time.ToUnixTimeSeconds() : 0);
+            () =>
+            {
+                if (Backup() is not { } status) return null;
+                return status.TryGetTime(out var time, "lastSuccessTime") ? time.ToUnixTimeSeconds() : 0;
+            });
         page.Add("controlplane_backup_interval_seconds", "The expected time between backups.",
             () => double.TryParse(Backup().Text("intervalSeconds"), out var seconds) ? seconds : null);
         page.Add("controlplane_backup_failing", "1 if the last backup failed.",

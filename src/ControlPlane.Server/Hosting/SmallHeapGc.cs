@@ -37,7 +37,8 @@ internal sealed class SmallHeapGc
             var before = heapBytes;
             heapBytes = GC.GetTotalMemory(forceFullCollection: false);
             var isBusy = heapBytes <= HeapBytesMax && Math.Abs(heapBytes - before) >= QuietBytes;
-            timer.Period = isBusy ? BusyInterval : timer.Period < QuietInterval ? 2 * timer.Period : timer.Period;
+            var backedOff = timer.Period < QuietInterval ? 2 * timer.Period : timer.Period;
+            timer.Period = isBusy ? BusyInterval : backedOff;
             var now = time.GetElapsedTime(started);
             if (pacer.DueGeneration(heapBytes, now) is not { } generation) continue;
             GC.Collect(generation, GCCollectionMode.Forced, blocking: true, compacting: true);

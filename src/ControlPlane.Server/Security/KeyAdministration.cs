@@ -72,8 +72,12 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
     {
         var keys = identity.Keys;
         var encryptionKey = store is IMemberOperations ? keys.Active.EncryptionKeyId : null;
-        var phase = keys.Next is not null ? KeysStatus.Prepared
-            : keys.Previous is not null ? KeysStatus.Activated : KeysStatus.Idle;
+        var phase = keys switch
+        {
+            { Next: not null } => KeysStatus.Prepared,
+            { Previous: not null } => KeysStatus.Activated,
+            _ => KeysStatus.Idle,
+        };
         var authority = keys.Active.Authority.Certificate;
         var servers = store.Members.Select(member => new ServerKeys(member.Name,
             Reachable: member.UnreachableSince is null,
@@ -97,8 +101,9 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
             throw ApiErrors.NotNow("the last rotation is not finished; run `controlplane keys retire` first");
         }
 
-        var next = kinds.Contains("ca") ? keys.Active.WithNewAuthority(time.GetUtcNow())
-            : kinds.Contains("token") ? keys.Active.WithNewTokenKey() : keys.Active;
+        var next = keys.Active;
+        if (kinds.Contains("ca")) next = next.WithNewAuthority(time.GetUtcNow());
+        else if (kinds.Contains("token")) next = next.WithNewTokenKey();
         if (!kinds.Contains("encryption")) return Replace(keys, keys.Prepare(next));
         if (store is not IMemberOperations)
         {
