@@ -34,6 +34,8 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
     public async Task GuardAsync(Func<Task> copy)
     {
         string? missed = null;
+
+        // A watch also sees a pod that starts and exits during the copy.
         await using (var informers = new InformerGroup(operation.Client, operation.Time))
         {
             var pods = informers.Watch(Pod.Resource, new(operation.Namespace), change =>
@@ -43,6 +45,8 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
             });
             await pods.WhenSynced(operation.Stop);
             await copy();
+
+            // The watch may lag behind, so wait until it has reached the revision at which the copy ended.
             var current = await operation.Client.ListAsync(Pod.Resource, new(operation.Namespace), operation.Stop);
             if (current.Items.FirstOrDefault(item => IsUnprepared(item.As<Pod>())) is { } late) missed = late.Name;
             await pods.CatchUpAsync(current.Revision, operation.Stop);

@@ -39,11 +39,15 @@ internal sealed class ClaimBackups(
         {
             var files = await FilesAsync();
             var backups = await BackupsAsync();
+
+            // This server may see another storage than the one that wrote the file.
             if (!files.Contains(newest)) return $"{newest} is missing; give every server the same --volume-backup-to";
             var expired = Expired(files);
 
             // A restored cluster has objects whose files were pruned since.
             var lost = Expired([.. files.Union(backups.Select(backup => backup.Key))]).Except(files);
+
+            // Objects go before files, so that an interruption leaves no VolumeBackup that cannot be restored.
             foreach (var old in expired.Concat(lost).SelectMany(file => backups[file]))
             {
                 await client.DeleteIfExistsAsync(old, stop);

@@ -64,6 +64,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
         if (isFirst && PodsOf(claim).Any(pod => pod.As<Pod>().Status.Phase == PodPhase.Pending)) return true;
         try
         {
+            // A failed backup has no file, so the retention never deletes its object.
             var failed = past.Where(backup => backup.Status.Phase == VolumeCopyPhase.Failed)
                 .OrderByDescending(backup => backup.Status.CompletionTime);
             foreach (var old in failed.Skip(FailedBackupsMax - 1)) await context.Client.DeleteIfExistsAsync(old, stop);

@@ -25,6 +25,8 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
         var allNodes = await _client.ListAsync<Node>(ListQuery.All, _stop);
         var nodes = allNodes.FindAll(node => node.IsReady && !node.Spec.Unschedulable
             && selectors.TrueForAll(label => node.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value));
+
+        // A template with a nodeName bypasses the scheduler, so its pods could not follow the copy.
         foreach (var owner in pods.Select(pod => pod.Metadata.ControllerRef).OfType<OwnerReference>().Distinct())
         {
             if (await PinnedNodeOfAsync(owner) is not [_, ..] pinned) continue;
@@ -40,6 +42,8 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
         }
 
         nodes.RemoveAll(node => node.Metadata.Name == excluded);
+
+        // A pod can start only if all its local claims are on one node, so their nodes come before the emptiest.
         var siblings = await SiblingsAsync(pods);
         var volumes = (await _client.ListAsync<PersistentVolume>(ListQuery.All, _stop))
             .ToLookup(volume => volume.LocalNode);

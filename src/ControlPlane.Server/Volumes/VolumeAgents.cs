@@ -40,6 +40,8 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
         {
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
             var result = channel.ReceiveResultAsync(Stream.Null, OnReport, ending.Token);
+
+            // The agent can fail while the archive is still being sent, so the first error of either ends both.
             Task[] both = [result, channel.SendArchiveAsync(archive, ending.Token)];
             try
             {
@@ -167,6 +169,7 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             }
             catch (ApiException rejection) when (rejection.Status.Code == 503 && session is null)
             {
+                // Retried only before the session has started, because the archive's stream cannot be rewound.
                 return false;
             }
             catch (WebSocketException)

@@ -53,6 +53,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
             ["accessModes"] = new JsonArray([.. claim.Spec.AccessModes.Select(mode => (JsonNode)mode)]),
         };
 
+        // These checks run before the archive ends, so that a failure aborts the upload.
         async Task ExportAsync(Stream plain)
         {
             await hooks.GuardAsync(async () => digest = await agents.ExportAsync(volume, plain, subPath));

@@ -31,11 +31,17 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     {
         var claim = await client.GetAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim, _stop);
         var source = await operation.Objects.VolumeOfAsync(claim);
+
+        // The previous leader has committed this move, or there is nothing to move.
         if (source.Metadata.Name == _copyName || source.LocalNode == spec.Node) return ResultOf(source);
+
+        // Check the pods and both agents first, so that a move that cannot work causes no downtime.
         await PodsToStopAsync(spec.Claim);
         await agents.ProbeAsync(source);
         var copy = await BeginAsync(claim, source, spec.Node, excluded: source.LocalNode);
         await agents.ProbeAsync(copy);
+
+        // Lock before evicting, or the replacements of the pods would start on the source and write to it.
         await _switch.LockAsync(source, copy);
         await StopPodsAsync(spec.Claim, EvictAsync);
 
@@ -65,6 +71,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             throw new VolumeCopyException($"claim {spec.Claim} does not exist; to create it, leave out --replace");
         }
 
+        // The previous leader has committed this restore.
         if (claim?.Spec.VolumeName == _copyName)
         {
             return ResultOf(await client.GetAsync<PersistentVolume>(null, _copyName, _stop));
@@ -80,6 +87,9 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         var source = await operation.Objects.VolumeOfAsync(claim);
         await PodsToStopAsync(spec.Claim);
+
+        // Unlike a move, this copies while the pods still run. They are deleted and not evicted, because a disruption
+        // budget must not block the recovery from a lost node.
         var copy = await DownloadAsync(settings, backup, claim, source, spec.Node);
         await _switch.LockAsync(source, copy);
         await StopPodsAsync(spec.Claim, pod => client.DeleteIfExistsAsync(pod, _stop));
@@ -199,6 +209,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return copy;
     }
 
+    // Fails for a pod that has no controller to recreate it, or whose ephemeral claim would be deleted with it.
     private async Task<List<Pod>> PodsToStopAsync(string claim)
     {
         var pods = (await operation.Objects.PodsOfAsync(operation.Namespace, claim)).FindAll(pod => pod.IsBound);
@@ -221,6 +232,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
                 operation.Step += $"; if its node is lost for good, run: kubectl delete node {pod.Spec.NodeName}";
             }
 
+            // No timeout: a pod on an unreachable node may still be writing, and only the user can know that it is not.
             await Poll.UntilAsync(() => client.FindAsync<Pod>(operation.Namespace, pod.Metadata.Name, _stop),
                 current => current?.Metadata.Uid != pod.Metadata.Uid || current.IsFinished,
                 TimeSpan.FromMilliseconds(250), Timeout.InfiniteTimeSpan, operation.Time, _stop);

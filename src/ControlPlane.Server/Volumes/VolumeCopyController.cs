@@ -93,6 +93,7 @@ internal sealed class VolumeCopyController : IController
             if (running.IsDone && _running.Remove(lane)) running.Cancellation.Dispose();
         }
 
+        // A copy that no operation owns has been committed, has failed or was canceled. Cleanup handles all three.
         var inUse = pending.Select(item => item.Uid).Concat(_running.Values.Select(running => running.Uid))
             .Select(VolumeSwitch.CopyNameOf).ToHashSet();
         var cleaner = new VolumeSwitch(_context.Client, stop);
@@ -123,6 +124,8 @@ internal sealed class VolumeCopyController : IController
         {
             OnRejected = Warn,
         };
+
+        // The store rejects this client's writes once the term has ended.
         var fenced = (InProcessClient)_context.Client;
         var agents = new VolumeAgents(_api, operation);
         try

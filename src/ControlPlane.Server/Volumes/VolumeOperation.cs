@@ -59,6 +59,7 @@ internal sealed class VolumeOperation(
         var result = new JsonObject();
         if (RecordOf(current) is VolumeBackup { Status: { Phase: VolumeCopyPhase.Succeeded, File: not null } stored })
         {
+            // The previous leader has stored the file, so only the pruning is left.
             result["file"] = stored.File;
             Progress = new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0);
         }
@@ -72,6 +73,7 @@ internal sealed class VolumeOperation(
         result.TryAdd("message", null);
         if (result.TextOrNull("file") is { } file)
         {
+            // Older backups are deleted only once the status names the new file.
             if (!await PersistAsync(phase, result)) return null;
             result["message"] = await prune(file);
         }
@@ -112,6 +114,7 @@ internal sealed class VolumeOperation(
         }
         catch (Exception failure) when (failure is not (StoreUnavailableException or ApiException { Status.Code: 503 }))
         {
+            // An outage of the store and a cancellation are not results. After an outage, the operation is run again.
             stop.ThrowIfCancellationRequested();
             return (VolumeCopyPhase.Failed, new() { ["message"] = Excerpt.Of(failure.Message, 1000) });
         }

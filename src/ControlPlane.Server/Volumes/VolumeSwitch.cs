@@ -31,8 +31,12 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
         string uid, PersistentVolumeClaim claim, PersistentVolume? source, Func<Task<Node>> chooseNode)
     {
         var name = CopyNameOf(uid);
+
+        // The name is deterministic, so a new leader finds its predecessor's copy and keeps that node.
         if (await client.FindAsync<PersistentVolume>(null, name, stop) is { } resumed) return resumed;
         if (source is not null) RequireIdle(source, name);
+
+        // The claimRef has the operation's UID and not the claim's, so that the claim cannot take an unverified copy.
         var document = VolumeDocument.OfDirectory(claim with { Metadata = claim.Metadata with { Uid = uid } },
             new StorageClass { Metadata = new() { Name = claim.Spec.StorageClassName ?? "" } },
             (await chooseNode()).Metadata.Name);
@@ -77,6 +81,8 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
         source = await client.GetAsync<PersistentVolume>(null, source.Metadata.Name, stop);
         await OfferAsync(copy, claim.Metadata.Uid, source.Spec.PersistentVolumeReclaimPolicy);
         var patch = AnnotationPatch(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
+
+        // This write is the commit point.
         patch["spec"] = new JsonObject { ["volumeName"] = copy.Metadata.Name };
         await client.MergePatchAsync(claim.ToKey(), patch, stop);
     }
@@ -122,6 +128,7 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
         if (policy == "Delete") await client.DeleteIfExistsAsync(volume, stop);
     }
 
+    // The version is a precondition, so that two operations cannot both see the volume unlocked.
     private Task SetLockAsync(PersistentVolume source, string? copyName)
     {
         var patch = AnnotationPatch(LocalVolumeAnnotations.ReplacedBy, copyName);
