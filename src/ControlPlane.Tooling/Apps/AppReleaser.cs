@@ -36,6 +36,8 @@ internal sealed record AppReleaser(
         var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
             ?? throw new CommandException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
         var config = await Store.ConfigAsync(target.Version.ConfigSecret, stop);
+
+        // The release process is skipped, because what a later one did to the data is never undone.
         return new(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
     }, stop);
 
@@ -48,6 +50,7 @@ internal sealed record AppReleaser(
         List<string> deleted;
         try
         {
+            // The dry runs find a missing permission or an invalid value before any pod changes.
             var request = await prepare();
             var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
             await AppRollout.ValidateAsync(Store, request.Version, stop);
@@ -60,6 +63,8 @@ internal sealed record AppReleaser(
             await rollout.RunAsync(request.Migrates, stop);
             deleted = await rollout.PrepareCommitAsync(changesConfig, stop);
             await held.RenewAsync(stop);
+
+            // The commit point: once the ConfigMap exists, the controller finishes the release instead of reverting it.
             release = await CommitAsync(release, stop);
         }
         catch (Exception failure) when (failure is CommandException or ApiException)
@@ -68,6 +73,8 @@ internal sealed record AppReleaser(
             try
             {
                 await held.RenewAsync(stop);
+
+                // The renewal has proved that the lock is still ours. Otherwise its new holder does the revert.
                 if (rollout is not null) outcome = await rollout.RevertAsync(stop);
                 await PruneAsync(stop);
                 await held.UnlockAsync(stop);
@@ -81,6 +88,7 @@ internal sealed record AppReleaser(
         }
         catch (Exception cut) when (cut is OperationCanceledException or IOException or HttpRequestException)
         {
+            // No request can be sent now. The lock stays, so that the controller finds it abandoned.
             Error.WriteLine("Interrupted. The cluster reverts an unfinished release within a minute.");
             throw;
         }
@@ -124,6 +132,8 @@ internal sealed record AppReleaser(
                 if (other is null) return new(Store.Client, await Store.CreateAsync(Lease.Resource, lease, stop));
                 var holder = PrintableText.Of(other.ToDocument().Text("spec", "holderIdentity"));
                 if (seen == 0) Error.WriteLine($"waiting for a release by {holder}");
+
+                // Times how long the Lease has been unchanged on our own clock, because the clocks of clients differ.
                 if (seen != other.ResourceVersion)
                 {
                     seen = other.ResourceVersion;
@@ -190,6 +200,8 @@ internal sealed record AppReleaser(
             var spec = set.ToDocument()["spec"];
             var snapshots = spec.Items("template", "spec", "containers").SelectMany(one => one.Items("envFrom"))
                 .Select(source => source.Text("secretRef", "name")).Where(IsSnapshot).ToList();
+
+            // One without a snapshot predates releases, and one with replicas is still running.
             var isKept = snapshots.Count == 0 || spec.Number("replicas") > 0
                 || versions.Contains(spec.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation));
             if (isKept) used.UnionWith(snapshots);

@@ -46,9 +46,13 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         var own = await store.WriteAsync(store.KeyOf(IngressView.Resource), existing =>
         {
             var ingress = app.IngressOf(existing);
+
+            // Makes admission reject a host of another namespace, so that the deploy fails before anything changes.
             ingress.Metadata().ObjectOrNew("annotations")[RequiredHosts.Annotation] = "true";
             return ingress;
         }, stop, isDryRun: true);
+
+        // That check does not cover a clash with another Ingress of the same namespace.
         foreach (var other in (await store.Client.ListAsync(IngressView.Resource, new(store.Namespace), stop)).Items)
         {
             if (other.Name != own.Name && RoutesOf(other).Intersect(RoutesOf(own)).FirstOrDefault() is { } route)
@@ -92,6 +96,8 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         var obsolete = Obsolete;
         var deleted = new List<string>();
         if (App.HasWeb) await Store.WriteAsync(ingress, WithNewHosts, stop);
+
+        // Without a web process, the Ingress and the Service would lead nowhere.
         if (obsolete.Contains(KeyOf(Procfile.Web))) obsolete.InsertRange(0, [ingress, Store.KeyOf(Service.Resource)]);
         foreach (var key in obsolete)
         {
@@ -119,6 +125,7 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
     /// <returns>A sentence about the resulting state.</returns>
     public async Task<string> RevertAsync(CancellationToken stop)
     {
+        // Reverting a failed first deploy would delete the pods that show why it failed, and restore no service.
         var wasDown = isFirst && previous.All(old => old.As<Deployment>() is { Status.AvailableReplicas: 0 });
         if (wasDown && _written.Count > 0 && !_isReady)
         {
@@ -178,9 +185,11 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
             await ChangeAsync(KeyOf(process), old => App.DeploymentOf(process, old), stop);
         }
 
+        // All of them are written first, so that they start in parallel.
         foreach (var process in processes) await _follower.WaitAsync(process, _written[KeyOf(process)], stop);
     }
 
+    // The change and its undo record are one write, so a killed client leaves nothing that cannot be reverted.
     private async Task ChangeAsync(ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop)
     {
         await held.RenewAsync(stop);

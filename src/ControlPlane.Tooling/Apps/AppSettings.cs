@@ -31,6 +31,7 @@ internal sealed record AppSettings(JsonObject Document)
         var path = Path.Combine(directory, FileName);
         if (!File.Exists(path))
         {
+            // Ignoring the other spelling would deploy the app without its settings.
             return !File.Exists(Path.ChangeExtension(path, "yml")) ? new(new JsonObject())
                 : throw new CommandException($"Appfile.yml is not read; rename it to {FileName}");
         }

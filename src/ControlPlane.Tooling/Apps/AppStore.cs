@@ -38,7 +38,10 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         ?? throw new CommandException($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
             + "deploy it, or see `controlplane app list`");
 
-    /// <summary>Returns the current version, unless kubectl or an older client has replaced its image.</summary>
+    /// <summary>
+    /// Returns the current version. Throws if kubectl or an older client has replaced its image, because a release
+    /// that only changes the config would silently bring the earlier image back.
+    /// </summary>
     public async Task<AppVersion> RunningAsync(CancellationToken stop)
     {
         var (number, version, _, _, _) = await CurrentAsync(stop);

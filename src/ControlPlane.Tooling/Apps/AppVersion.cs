@@ -96,6 +96,7 @@ internal sealed partial record AppVersion(
         return deployment;
     }
 
+    /// <summary>Hashes all that a process runs with. It identifies the pods of this version.</summary>
     public string VersionOf(string process) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(
         $"{Image}\n{Port}\n{Processes[process]}\n{ConfigSecret}\n{Settings.Of(process)?.ToJsonString()}")), 0, 6);
 
@@ -109,6 +110,8 @@ internal sealed partial record AppVersion(
         pod["apiVersion"] = "v1";
         pod["kind"] = "Pod";
         pod.Metadata()["generateName"] = $"{NameOf(process)}-";
+
+        // Without this label, no Deployment or Service of the app selects the pod.
         pod.Metadata().ObjectOrNew("labels").Remove(ProcessLabel);
         pod["spec"]!["restartPolicy"] = "Never";
         return pod;
@@ -144,6 +147,8 @@ internal sealed partial record AppVersion(
         var deployment = existing ?? NewObject("apps/v1", "Deployment", NameOf(process), process, new()
         {
             ["selector"] = new JsonObject { ["matchLabels"] = LabelsOf(process) },
+
+            // Old pods stop only after new ones are ready, so a version that fails costs no capacity.
             ["strategy"] = JsonNode.Parse("""{"rollingUpdate": {"maxUnavailable": 0, "maxSurge": "100%"}}"""),
 
             // Without a probe, surviving for a moment is the only sign of health.
@@ -154,6 +159,8 @@ internal sealed partial record AppVersion(
         foreach (var (key, value) in Flags) annotations[key] = value;
         if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
         var old = AppliedSettingsOf(existing);
+
+        // Applied only when the setting changes, so that `app scale` outlasts a deploy.
         if (Settings.Of(process).Number("replicas") is { } replicas && replicas != old.Number("replicas"))
         {
             Scale(deployment, NameOf(process), replicas);
@@ -188,6 +195,7 @@ internal sealed partial record AppVersion(
         if (Hosts.Count == 0) return ingress;
         ingress["spec"]!["rules"] = new JsonArray([.. Hosts.Distinct().Select(host =>
         {
+            // A host keeps its rule, which a user may have edited. A new host gets a copy of the first.
             var rule = (rules.Items().FirstOrDefault(one => one.Text("host") == host) ?? rules[0]!).DeepClone();
             rule["host"] = host;
             return rule;
@@ -258,6 +266,8 @@ internal sealed partial record AppVersion(
     {
         var source = container.Items("envFrom").FirstOrDefault(one => one.Text("secretRef", "name") is var name
             && (name == $"{Name}-env" || name.StartsWith(SnapshotPrefix(Name), StringComparison.Ordinal)));
+
+        // Inserted first, because a later source takes precedence, and the user's own sources should.
         if (source is null) (container["envFrom"] ??= new JsonArray()).AsArray().Insert(0, source = []);
         source["secretRef"] =
             new JsonObject { ["name"] = ConfigSecret ?? $"{Name}-env", ["optional"] = ConfigSecret is null };
@@ -270,6 +280,8 @@ internal sealed partial record AppVersion(
         var security = pod.ObjectOrNew("securityContext");
         security["runAsUser"] = UserId;
         security["runAsNonRoot"] = UserId > 0;
+
+        // With these fields, the pod meets the Pod Security level "restricted".
         var restricted = JsonNode.Parse("""{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}""");
         if (UserId > 0)
         {
@@ -282,6 +294,7 @@ internal sealed partial record AppVersion(
         }
     }
 
+    // Applies only the settings that differ from the last deploy's, so that a user's edits of the others stay.
     private void ApplySettings(JsonObject pod, JsonObject container, JsonObject? settings, JsonObject? old)
     {
         bool HasChanged(string key) => !JsonNode.DeepEquals(settings.At(key), old.At(key));

@@ -56,6 +56,8 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
             var pods = (await client.ListAsync<Pod>(query, stop))
                 .Where(pod => isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsCurrent(pod))
                 .OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => pod.IsReady);
+
+            // A failed pod explains the most, and then one that is not ready.
             var worst = pods.FirstOrDefault();
             var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, process);
             if (isDone)
@@ -145,6 +147,8 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     private async Task<string> ReadLogAsync(Pod? pod, string process, CancellationToken stop)
     {
         if (pod is null || pod.Status.Phase == PodPhase.Pending) return "";
+
+        // The cause of a crash is in the log of the run that has ended.
         var hasRestarted = StatusOf(pod, process) is { State.Running: not null, RestartCount: > 0 };
         var lines = new List<string>();
         try

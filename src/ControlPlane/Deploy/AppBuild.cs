@@ -42,6 +42,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
             () => input, output, stop);
         if (code != 0)
         {
+            // 137 is SIGKILL: the pod has outlived the timeout, or its memory limit.
             var hint = code == 137 ? "; it needs a longer --timeout, or more build.memory" : "";
             throw new CommandException($"build failed: it exited with code {code}{hint}\nNothing was rolled out.");
         }
@@ -59,6 +60,8 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         var pod = (app with { Settings = new(settings), UserId = user, IsAdopted = false }).IdlePod(Process, lifetime);
         var spec = pod.ObjectOrNew("spec");
         var container = pod.Items("spec", "containers").Single();
+
+        // A build runs the install scripts of third parties. It gets no token, and only the config that it lists.
         spec["automountServiceAccountToken"] = false;
         spec["enableServiceLinks"] = false;
         container.Remove("envFrom");

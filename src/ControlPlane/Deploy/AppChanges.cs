@@ -41,6 +41,8 @@ internal static partial class AppChanges
 
         var description =
             $"{(changes[0].Value is null ? "Unset" : "Set")} {string.Join(", ", changes.Select(one => one.Name))}";
+
+        // The config is read with the lock held, so that concurrent changes do not overwrite each other.
         await app.AnnounceAsync(await releaser.ReleaseAsync(
             async () => new(await store.RunningAsync(stop), await ChangedAsync(), description), stop), stop);
 
@@ -82,6 +84,8 @@ internal static partial class AppChanges
 
         var source = await app.Store.CurrentAsync(stop);
         var target = app with { Store = app.Store with { Namespace = @namespace } };
+
+        // The target gets its own copy, which must outlast the source's releases.
         var image = await target.CopyImageAsync(source.Version, null, stop);
         var release = await (await target.ReleaserAsync(stop)).ReleaseAsync(async () =>
         {
@@ -109,6 +113,8 @@ internal static partial class AppChanges
     public static async Task DestroyAsync(AppSession app, CancellationToken stop)
     {
         var store = app.Store;
+
+        // The lock keeps a concurrent release from recreating objects. Traffic stops first, and the releases go last.
         var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
         var keys = new List<ResourceKey>();
         foreach (var resource in (ResourceDescriptor[])[IngressView.Resource, Service.Resource, Deployment.Resource,

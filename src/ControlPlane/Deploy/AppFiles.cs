@@ -25,6 +25,8 @@ internal static class AppFiles
                 var isExcluded = ignore.Excludes(path);
                 paths.Add(path);
                 if (child is not null && (!isExcluded || ignore.MayHaveExceptionsIn(path))) Add(child, $"{path}/");
+
+                // An excluded directory stays if an exception has added a file below it.
                 if (isExcluded && paths[^1] == path) paths.RemoveAt(paths.Count - 1);
             }
         }

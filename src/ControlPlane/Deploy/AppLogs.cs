@@ -36,6 +36,7 @@ internal static class AppLogs
         {
             foreach (var (pod, status) in await ContainersAsync())
             {
+                // Each restart has a log of its own.
                 var run = $"{pod.Metadata.Uid}/{status.RestartCount}";
                 if (!streams.TryGetValue(run, out var stream))
                 {
@@ -45,6 +46,7 @@ internal static class AppLogs
                 if (!follows || stream.IsFaulted) await stream;
             }
 
+            // The tail applies only to the past. Containers that start later are printed from their first line.
             lines = null;
             return !follows;
         }

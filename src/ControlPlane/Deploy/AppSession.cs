@@ -24,6 +24,7 @@ internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Termi
 
     public async Task<AppReleaser> ReleaserAsync(CancellationToken stop)
     {
+        // Only the server knows the user's name, which the release and its lock record.
         var review = await Cluster.Connection.FetchAsync(HttpMethod.Post,
             "/apis/authentication.k8s.io/v1/selfsubjectreviews",
             """{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}"""u8.ToArray(),
@@ -57,6 +58,7 @@ internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Termi
     /// <summary>Moves the tag <c>latest</c> to the current release, and prints the URL.</summary>
     public async Task AnnounceAsync(AppRelease release, CancellationToken stop)
     {
+        // Read again, because the lock is released and a later release may already be the current one.
         await CopyImageAsync((await Store.CurrentAsync(stop)).Version, "latest", stop);
         if (release.Version.HasWeb) await AppUrl.PrintAsync(this, release, stop);
         else Terminal.Out.WriteLine("Deployed. The app has no web process, and so no URL.");

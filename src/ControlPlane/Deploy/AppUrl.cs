@@ -82,13 +82,15 @@ internal static class AppUrl
         var pods = (await app.Store.ListAsync(Pod.Resource, stop))
             .Where(pod => IsCurrent(pod.As<Pod>().Metadata.Annotations)).Select(pod => pod.Uid);
         var result = await UrlProbe.SendAsync(url, address, [.. pods], stop);
+
+        // The lock is already released, so the route may rightly lead to the pods of a later release.
         var wanted = web.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation);
         if (!result.IsRefuted || wanted == version) return result;
         terminal.Out.WriteLine($"A later release is already replacing v{release.Number} at {url}");
         return null;
     }
 
-    // Waits long only while the controller reports that it is waiting too. Any other status will not change by itself.
+    // Waits long only while the controller reports that it is waiting too. Any other status needs the user.
     private static async Task<(JsonObject Ingress, string? Status)> WaitForAddressAsync(
         Cluster cluster, ResourceKey key, CancellationToken stop)
     {

@@ -64,6 +64,7 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         }
         finally
         {
+            // Not the caller's token: the pod must also be deleted after Ctrl-C.
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
             await store.DeleteAsync(key, limit.Token);
         }
@@ -117,6 +118,8 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
             var part = await socket.ReceiveAsync(buffer.AsMemory(), stop);
             if (part.MessageType == WebSocketMessageType.Close) throw new WebSocketException("It was closed early.");
             var data = buffer.AsMemory(0, part.Count);
+
+            // Only the first fragment of a message starts with its channel.
             if (channel < 0 && part.Count > 0)
             {
                 channel = buffer[0];
