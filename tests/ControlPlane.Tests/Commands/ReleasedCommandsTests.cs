@@ -7,14 +7,20 @@ namespace ControlPlane.Tests.Commands;
 /// <summary>Commands and flags may be added or deprecated, but a released one is never removed.</summary>
 public sealed class ReleasedCommandsTests
 {
+    private const string ListPath = "tests/ControlPlane.Tests/Commands/released-commands.txt";
+
     [Fact]
     public void Every_released_command_and_flag_is_still_there()
     {
         var root = CommandTree.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null));
-        var released = Repository.Read("tests/ControlPlane.Tests/Commands/released-commands.txt")
-            .Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var released = Repository.Read(ListPath).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.Contains("controlplane agent --token", released);
-        Assert.Empty(released.Except(Paths(root, "controlplane")));
+        var current = Paths(root, "controlplane").Distinct().Order(StringComparer.Ordinal).ToList();
+        Assert.Empty(released.Except(current));
+        if (Environment.GetEnvironmentVariable("RECORD_RELEASE") == "1")
+        {
+            File.WriteAllLines(Path.Combine(Repository.Root, ListPath), current);
+        }
     }
 
     private static IEnumerable<string> Paths(Command command, string path) =>
