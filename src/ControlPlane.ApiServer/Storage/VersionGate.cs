@@ -11,7 +11,7 @@ internal sealed class VersionGate
     private VersionGate(IReplicatedStore store) => _store = store;
 
     /// <summary>The level that the administrator has enabled.</summary>
-    public int Allowed => _store.Latest.IsEnabled(ClusterFeature.VersionLevel4) ? 4 : VersionLevel.AutomaticMax;
+    public int Allowed => Math.Max(ClusterFeature.HighestLevelIn(_store.Latest.Switches()), VersionLevel.AutomaticMax);
 
     /// <summary>
     /// The highest level whose formats may be written. An external etcd has no floor, so there the switch decides.

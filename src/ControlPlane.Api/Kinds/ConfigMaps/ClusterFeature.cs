@@ -9,53 +9,119 @@ namespace ControlPlane.Api.Kinds.ConfigMaps;
 /// <param name="Name">The feature's key in the ConfigMap <see cref="Key"/>.</param>
 public sealed record ClusterFeature(string Name, string Description)
 {
+    // The initializers below fill this list in the order of their declaration, so it must stay first.
+    private static readonly List<ClusterFeature> Rows = [];
+
     /// <summary>The ConfigMap that holds the switches. An upgraded cluster may lack it.</summary>
     public static ResourceKey Key { get; } = new(ConfigMap.Resource, "kube-system", "controlplane-features");
 
-    public static ClusterFeature Ingress { get; } = new("ingress", "Serve Ingresses with the built-in proxy");
+    public static IReadOnlyList<ClusterFeature> All { get; } = Rows.AsReadOnly();
 
-    public static ClusterFeature LoadBalancer { get; } =
-        new("load-balancer", "Expose LoadBalancer Services on the nodes' addresses");
+    public static ClusterFeature Ingress { get; } = Add(ProductRelease.V02, "ingress",
+        "Serve Ingresses with the built-in proxy",
+        check: "Give other controllers' Ingresses a class");
 
-    public static ClusterFeature NetworkPolicy { get; } = new("network-policy", "Enforce NetworkPolicies");
+    public static ClusterFeature LoadBalancer { get; } = Add(ProductRelease.V02, "load-balancer",
+        "Expose LoadBalancer Services on the nodes' addresses",
+        check: "Check `kubectl get services -A` for ones that must stay private");
 
-    public static ClusterFeature FastRecovery { get; } =
-        new("fast-recovery", "Replace the stateless pods of a failed node within 60 seconds");
+    public static ClusterFeature NetworkPolicy { get; } = Add(ProductRelease.V02, "network-policy",
+        "Enforce NetworkPolicies",
+        check: "Check `kubectl get networkpolicies -A`; Helm charts often install some");
 
-    public static ClusterFeature EarlyReplacement { get; } =
-        new("early-replacement", "Start replacements for the stateless pods of a node that is silent for seconds");
+    public static ClusterFeature FastRecovery { get; } = Add(ProductRelease.V02, "fast-recovery",
+        "Replace the stateless pods of a failed node within 60 seconds",
+        check: "It applies to pods created afterward");
 
-    public static ClusterFeature TenantIsolation { get; } =
-        new("tenant-isolation", "Keep one namespace from taking shared rules, ports, hosts or guaranteed capacity");
+    public static ClusterFeature TenantIsolation { get; } = Add(ProductRelease.V03, "tenant-isolation",
+        "Keep one namespace from taking shared rules, ports, hosts or guaranteed capacity",
+        check: "A namespace over a network budget keeps what it has, but cannot grow. Disruption budgets and long "
+            + "grace periods stop protecting pods that borrow guaranteed capacity. Workloads whose template is too "
+            + "large get no new pods. Ingresses beyond their budget, and the younger of two whose hosts overlap "
+            + "across namespaces, stop serving");
 
-    public static ClusterFeature RuntimeClasses { get; } =
-        new("runtime-classes", "Reject new pods whose runtimeClassName names no RuntimeClass");
+    public static ClusterFeature RuntimeClasses { get; } = Add(ProductRelease.V03, "runtime-classes",
+        "Reject new pods whose runtimeClassName names no RuntimeClass",
+        check: "Create a RuntimeClass for each name that workloads use, with that name as its `handler`");
 
-    public static ClusterFeature HealthCheckPorts { get; } =
-        new("health-check-ports", "Serve the healthCheckNodePort of LoadBalancer Services on all nodes");
+    public static ClusterFeature HealthCheckPorts { get; } = Add(ProductRelease.V03, "health-check-ports",
+        "Serve the healthCheckNodePort of LoadBalancer Services on all nodes",
+        check: "Anyone who reaches the port sees the Service's name and its number of pods on the node");
 
-    public static ClusterFeature VolumeScheduling { get; } =
-        new("volume-scheduling", "Enforce ReadWriteOncePod, and WaitForFirstConsumer for existing volumes");
+    public static ClusterFeature VolumeScheduling { get; } = Add(ProductRelease.V03, "volume-scheduling",
+        "Enforce ReadWriteOncePod, and WaitForFirstConsumer for existing volumes",
+        check: "New pods that share such a claim stay pending, and so do new claims without a pod");
 
-    public static ClusterFeature Reclaim { get; } =
-        new("reclaim", "Run preemptible pods on the CPU and memory that other pods request and leave idle");
+    public static ClusterFeature Reclaim { get; } = Add(ProductRelease.V03, "reclaim",
+        "Run preemptible pods on the CPU and memory that other pods request and leave idle",
+        check: "Such pods can be slowed down or evicted at any time. Opt out those that must not be. Waiting "
+            + "frameworks start to preempt the pods of queues above their share. Before you roll an agent back, "
+            + "delete its revocable pods: an older one counts their requests and may reject regular pods");
 
-    public static ClusterFeature DevicePlugins { get; } =
-        new("device-plugins", "Let device plug-ins register with agents, and give their devices to containers");
+    public static ClusterFeature EarlyReplacement { get; } = Add(ProductRelease.V03, "early-replacement",
+        "Start replacements for the stateless pods of a node that is silent for seconds",
+        check: "Disable it before you roll servers back, so that no node keeps its taint");
 
-    public static ClusterFeature VolumeQuotas { get; } =
-        new("volume-quotas", "Enforce the size of new local volumes on nodes that have project quotas");
+    public static ClusterFeature DevicePlugins { get; } = Add(ProductRelease.V03, "device-plugins",
+        "Let device plug-ins register with agents, and give their devices to containers",
+        check: "Drain GPU nodes before their plug-in first registers. Disabling it takes effect when an agent "
+            + "restarts");
+
+    public static ClusterFeature VolumeQuotas { get; } = Add(ProductRelease.V03, "volume-quotas",
+        "Enforce the size of new local volumes on nodes that have project quotas",
+        check: "Check that claims request what they need. Lift the limits before you roll an agent back: an older "
+            + "one cannot raise them");
 
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
-    public static ClusterFeature VersionLevel4 { get; } =
-        new("version-level-4", "Allow the kinds and formats of 0.3; servers can then never roll back to 0.2");
+    public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 
-    public static IReadOnlyList<ClusterFeature> All { get; } =
-    [
-        Ingress, LoadBalancer, NetworkPolicy, FastRecovery, TenantIsolation, RuntimeClasses, HealthCheckPorts,
-        VolumeScheduling, Reclaim, EarlyReplacement, DevicePlugins, VolumeQuotas, VersionLevel4,
-    ];
+    /// <summary>Lets the version floor rise to 5. Disabling it does not lower the floor.</summary>
+    internal static ClusterFeature VersionLevel5 { get; } = AddVersionLevel(ProductRelease.V04, ProductRelease.V03);
 
+    /// <summary>The first release whose servers know this feature.</summary>
+    internal ProductRelease Release { get; private init; } = ProductRelease.V02;
+
+    /// <summary>What an administrator must check or accept before enabling it.</summary>
+    internal string Check { get; private init; } = "";
+
+    /// <summary>Whether it lets the version floor rise. That is irreversible, so no release's switch has it.</summary>
+    internal bool IsVersionLevel { get; private init; }
+
+    /// <summary>Returns whether the feature is on. The switch of a version level includes the lower levels.</summary>
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
-    public bool IsEnabledIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";
+    public bool IsEnabledIn(ConfigMap? switches) =>
+        IsVersionLevel ? HighestLevelIn(switches) >= Release.VersionLevel : IsSetIn(switches);
+
+    /// <summary>Returns the highest version level whose switch is on, or 0.</summary>
+    internal static int HighestLevelIn(ConfigMap? switches)
+    {
+        var highest = 0;
+        foreach (var row in Rows)
+        {
+            if (row.IsVersionLevel && row.IsSetIn(switches)) highest = Math.Max(highest, row.Release.VersionLevel);
+        }
+
+        return highest;
+    }
+
+    private bool IsSetIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";
+
+    private static ClusterFeature Add(
+        ProductRelease release, string name, string description, string check, bool isVersionLevel = false)
+    {
+        var feature = new ClusterFeature(name, description)
+        {
+            Release = release,
+            Check = check,
+            IsVersionLevel = isVersionLevel,
+        };
+        Rows.Add(feature);
+        return feature;
+    }
+
+    private static ClusterFeature AddVersionLevel(ProductRelease release, ProductRelease previous) => Add(
+        release, $"version-level-{release.VersionLevel}",
+        $"Allow the kinds and formats of {release.Name}; servers can then never roll back to {previous.Name}",
+        check: $"Servers can no longer roll back to {previous.Name}, even if you disable it again",
+        isVersionLevel: true);
 }

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Tests.ApiServer.Writes;
 
@@ -70,6 +71,30 @@ public sealed class VersionLevelTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("ingress: 'true'", 3)]
+    [InlineData("version-level-4: 'true'", 4)]
+    [InlineData("version-level-4: 'true', version-level-5: 'false'", 4)]
+    [InlineData("version-level-5: 'true'", 5)]
+    [InlineData("version-level-4: 'false', version-level-5: 'true'", 5)]
+    [InlineData("version-level-4: 'true', version-level-99: 'true'", 4)]
+    public async Task The_highest_known_switch_allows_its_level_and_the_lower_ones(string data, int allowed)
+    {
+        await _cluster.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        var switches = await _cluster.CreateAsync(
+            ConfigMap.Resource, ClusterFeature.Key.Name, $"metadata: {{namespace: kube-system}}, data: {{{data}}}");
+        Assert.Equal(allowed, Store.AllowedLevel());
+        Assert.Equal(allowed >= 4, ClusterFeature.VersionLevel4.IsEnabledIn(switches.As<ConfigMap>()));
+    }
+
+    [Fact]
+    public void The_release_in_development_has_the_current_level_and_a_switch_for_it()
+    {
+        var newest = ClusterFeature.All.Last(feature => feature.IsVersionLevel).Release;
+        Assert.Equal(VersionLevel.Current, newest.VersionLevel);
+        Assert.StartsWith($"{newest.Name}.", Product.Version);
+    }
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task After_the_switch_a_write_waits_briefly_for_the_floor(bool rises)
@@ -78,7 +103,7 @@ public sealed class VersionLevelTests : IAsyncLifetime
         await _cluster.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
         await _cluster.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
             "metadata: {namespace: kube-system}, data: {version-level-4: 'true'}");
-        Assert.Equal(VersionLevel.Current, Store.AllowedLevel());
+        Assert.Equal(4, Store.AllowedLevel());
 
         // The pipeline would call the plug-in on another thread, possibly after the clock has advanced.
         var target = new AdmissionTarget(Framework.Resource, null, AdmissionOperation.Create);
