@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Net;
 using ControlPlane.Api.Rules;
 
@@ -9,6 +10,7 @@ namespace ControlPlane.Client;
 /// reads <c>010</c> as octal, and so would use another address than the one that a policy has checked. Each method
 /// returns null for an invalid string.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ApiAddresses
 {
     public static IPAddress? Address(string? text) => Convert(NetworkAddress.Read(text));

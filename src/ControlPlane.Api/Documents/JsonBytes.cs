@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
@@ -5,6 +6,7 @@ using System.Text.Json.Serialization;
 namespace ControlPlane.Api.Documents;
 
 /// <summary>Serializes JSON values without reflection, which a native binary lacks.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static partial class JsonBytes
 {
     /// <summary>Returns compact UTF-8 JSON.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Globalization;
 
 namespace ControlPlane.Api.Rules;
@@ -8,6 +9,7 @@ namespace ControlPlane.Api.Rules;
 /// project must not use.
 /// </summary>
 /// <param name="BitCount">32 or 128.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct NetworkAddress(UInt128 Value, int BitCount)
 {
     private const int WordCount = 8;

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace ControlPlane.Api.Rules;
 
 /// <summary>An address range in CIDR notation, such as <c>10.0.0.0/8</c>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct NetworkRange(NetworkAddress Address, int PrefixLength)
 {
     /// <summary>Parses a CIDR for validation, which rejects leading zeros in the address.</summary>

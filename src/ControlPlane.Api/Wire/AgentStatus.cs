@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace ControlPlane.Api.Wire;
 
 /// <summary>An agent's own measurements, which the servers export as the node's metrics.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AgentStatus
 {
     /// <summary>The time on the agent's clock.</summary>
@@ -38,8 +41,10 @@ public sealed record AgentStatus
 /// <summary>The usage of one volume of a pod.</summary>
 /// <param name="Name">The name in the pod's spec.</param>
 /// <param name="Claim">Null for an inline volume.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record VolumeUsage(
     string PodUid = "", string Name = "", string? Claim = null, VolumeAmounts? Bytes = null,
     VolumeAmounts? Inodes = null);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record VolumeAmounts(long Total, long Used, long Available);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Wire;
@@ -7,12 +8,14 @@ namespace ControlPlane.Api.Wire;
 /// metrics without dialing the agent. Each text frame is one <see cref="AgentStreamMessage"/> in JSON. Binary frames go
 /// from agent to server and hold a little-endian 32-bit request ID followed by data.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class AgentStream
 {
     public const string Path = "/controlplane/v1/agent-stream";
 }
 
 /// <summary>A control message on the agent stream. Exactly one member is set.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AgentStreamMessage
 {
     /// <summary>
@@ -66,6 +69,7 @@ public sealed record AgentStreamMessage
 
 /// <summary>The nodes that an agent manages.</summary>
 /// <param name="IsMore">Whether the nodes extend the previous message's list instead of replacing it.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false)
 {
     /// <summary>Whether the agent responds to <see cref="AgentStreamMessage.Ping"/>.</summary>
@@ -79,6 +83,7 @@ public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false
 /// <param name="NodeGraceSeconds">
 /// The time without a heartbeat after which the server considers a node lost. Agents renew four times per period.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AgentSettings(double NodeGraceSeconds)
 {
     /// <summary>Whether the other servers can reach the agent through this one (ADR 4).</summary>
@@ -99,19 +104,23 @@ public sealed record AgentSettings(double NodeGraceSeconds)
 /// <summary>A node heartbeat that is not written to the store (ADR 10).</summary>
 /// <param name="SentAt">The send time on the agent's clock. The server only echoes it.</param>
 /// <param name="First">The index of the first listed node among the agent's nodes. The server only echoes it.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record NodeBeat(DateTimeOffset SentAt, int First, IReadOnlyList<string> Nodes);
 
 /// <summary>The acknowledgment of a heartbeat.</summary>
 /// <param name="Count">The number of nodes in the heartbeat.</param>
 /// <param name="Refused">The indexes, within the heartbeat, of nodes that must still renew their lease.</param>
 /// <param name="LeaseSeconds">The mean lease renewal interval for the other nodes.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record BeatAnswer(
     DateTimeOffset SentAt, int First, int Count, IReadOnlyList<int> Refused, double LeaseSeconds);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StreamReference(int Id);
 
 /// <summary>A request for resource metrics.</summary>
 /// <param name="Node">The node, or null for all of the agent's nodes.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record UsageRequest(int Id, string? Node)
 {
     /// <summary>Whether to include <see cref="UsageReport.Agent"/>.</summary>
@@ -126,11 +135,14 @@ public sealed record UsageRequest(int Id, string? Node)
 
 /// <summary>The end of a request's stream.</summary>
 /// <param name="Status">The error, or null on success.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StreamEnd(int Id, AgentRefusal? Status);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AgentRefusal(int Code, string Reason, string Message);
 
 /// <summary>The parameters of a <c>pods/log</c> request.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LogRequest
 {
     public required int Id { get; init; }
@@ -163,4 +175,5 @@ public sealed record LogRequest
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(AgentStreamMessage))]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class AgentStreamJson : JsonSerializerContext;

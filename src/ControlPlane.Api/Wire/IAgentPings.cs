@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace ControlPlane.Api.Wire;
 
 /// <summary>One server's pings to the agents that announce <see cref="AgentHello.HasPing"/>. Thread-safe.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IAgentPings
 {
     /// <summary>The number of such agents that are connected.</summary>
@@ -16,6 +19,7 @@ public interface IAgentPings
 }
 
 /// <summary>The outcome of the last ping to a node's agent.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum PingResult
 {
     /// <summary>The agent has not been pinged, has not connected, or is of a release without pings.</summary>

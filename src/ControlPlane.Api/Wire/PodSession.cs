@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.ComponentModel;
 using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Wire;
@@ -14,6 +15,7 @@ namespace ControlPlane.Api.Wire;
 /// sends <see cref="Input"/> and <see cref="Resize"/>. The agent sends the other channels and finishes with a
 /// <c>Status</c> object on <see cref="Status"/>.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class PodSession
 {
     public const string Path = "/controlplane/v1/agent-session";
@@ -34,6 +36,7 @@ public static class PodSession
 }
 
 /// <summary>A request to run a command in a pod, attach to a container, or connect to a port.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SessionRequest
 {
     public required string Namespace { get; init; }
@@ -77,9 +80,11 @@ public sealed record SessionRequest
 
 /// <summary>The agent's response to a session request.</summary>
 /// <param name="Refusal">The error, or null if the session is open.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SessionAnswer(AgentRefusal? Refusal);
 
 /// <summary>A terminal's columns and rows, in the format that kubectl sends.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TerminalSize(
     [property: JsonPropertyName("Width")] int Width, [property: JsonPropertyName("Height")] int Height);
 
@@ -88,4 +93,5 @@ public sealed record TerminalSize(
 [JsonSerializable(typeof(SessionRequest))]
 [JsonSerializable(typeof(SessionAnswer))]
 [JsonSerializable(typeof(TerminalSize))]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class PodSessionJson : JsonSerializerContext;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -18,6 +19,7 @@ namespace ControlPlane.Api.Wire;
 ///       0a 01 61                               name "a"
 /// 1a 00 22 00                                  contentEncoding "", contentType ""
 /// </code></example>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ProtobufTranscoder
 {
     /// <summary>The four-byte prefix of every body.</summary>

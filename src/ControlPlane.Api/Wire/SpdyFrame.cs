@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Text;
 
 namespace ControlPlane.Api.Wire;
@@ -6,6 +7,7 @@ namespace ControlPlane.Api.Wire;
 /// <summary>
 /// The SPDY frame types. Except for <see cref="Data"/>, the values are the control frame types on the wire.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum SpdyFrameKind
 {
     Data = 0,
@@ -24,6 +26,7 @@ public enum SpdyFrameKind
 /// </summary>
 /// <param name="StreamId">The stream of a data frame. Control frames carry it in their payload.</param>
 /// <param name="Length">The payload length, at most 16 MiB.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool IsLast, int Length)
 {
     public const int HeadSizeBytes = 8;

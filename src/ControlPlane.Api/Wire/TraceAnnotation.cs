@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace ControlPlane.Api.Wire;
@@ -6,6 +7,7 @@ namespace ControlPlane.Api.Wire;
 /// Carries a trace from the write of an object to the components that act on it (ADR 115). The value is a W3C
 /// <c>traceparent</c>, a space, and the Unix time of the write.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class TraceAnnotation
 {
     public const string Name = "controlplane.dev/traceparent";

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Wire;
 
 /// <summary>The usage history that agents have recorded (ADR 133).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class UsageHistoryReport
 {
     /// <summary>The route. It needs the permission to list the pods, or the nodes, of <c>metrics.k8s.io</c>.</summary>
@@ -15,6 +17,7 @@ public sealed class UsageHistoryReport
 }
 
 /// <summary>Selects usage history. A null filter matches everything.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record UsageHistoryQuery
 {
     /// <summary>Whether to return one series per host, instead of one per container.</summary>
@@ -40,6 +43,7 @@ public sealed record UsageHistoryQuery
 /// The history of one container across its restarts, which outlives its pod. The series of a host has only
 /// <see cref="Node"/> and <see cref="Samples"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record UsageSeries
 {
     public required string Node { get; init; }
@@ -68,9 +72,11 @@ public sealed record UsageSeries
 /// <param name="CpuMilli">The mean CPU usage.</param>
 /// <param name="CpuPeakMilli">The highest CPU usage of one measurement, which spans 10 seconds by default.</param>
 /// <param name="MemoryBytes">The highest memory usage.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct UsageSample(long Time, int Seconds, int CpuMilli, int CpuPeakMilli, long MemoryBytes);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(UsageHistoryReport))]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class UsageHistoryJson : JsonSerializerContext;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Api.Kinds.Nodes;
@@ -7,6 +8,7 @@ using ControlPlane.Api.Resources;
 namespace ControlPlane.Api.Kinds.Csi;
 
 /// <summary>The kinds of the Container Storage Interface, and the names and rules that their users share.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class CsiKinds
 {
     public static ResourceDescriptor Drivers { get; } = Of("csidrivers");

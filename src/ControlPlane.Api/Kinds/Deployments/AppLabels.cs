@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace ControlPlane.Api.Kinds.Deployments;
 
 /// <summary>The labels of the objects that <c>controlplane deploy</c> creates.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class AppLabels
 {
     /// <summary>The app's name.</summary>

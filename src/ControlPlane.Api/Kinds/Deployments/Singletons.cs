@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
@@ -5,6 +6,7 @@ using ControlPlane.Api.Kinds.Pods;
 namespace ControlPlane.Api.Kinds.Deployments;
 
 /// <summary>Defines which pods must not run beside their replacement (ADR 102).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Singletons
 {
     /// <summary>

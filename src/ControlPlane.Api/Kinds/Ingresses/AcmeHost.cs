@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -11,6 +12,7 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 /// </summary>
 /// <param name="Ingresses">Those that serve the host. They are in one namespace.</param>
 /// <param name="Problem">Why the host gets no certificate, or null.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses, string? Problem)
 {
     /// <summary>Annotations of an Ingress.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -8,6 +9,7 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 /// <summary>The CA that issues the ingress's certificates, from the annotations of the built-in class.</summary>
 /// <param name="Authorities">The PEM certificates that verify the directory, or null for the system's.</param>
 /// <param name="OrdersPerDay">The budget of each namespace.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AcmeSettings(string Directory, string? Email, string? Authorities, int OrdersPerDay)
 {
     public const string DirectoryAnnotation = "controlplane.dev/acme-directory",

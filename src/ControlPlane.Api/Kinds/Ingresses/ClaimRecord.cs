@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.ComponentModel;
 using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Api.Kinds.Leases;
@@ -9,6 +10,7 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 /// The Lease in <c>kube-system</c> in which the leader records what one namespace serves, so that it keeps precedence
 /// (ADR 131). The entries are hashes, so that a namespace's whole budget fits in one annotation.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ClaimRecord
 {
     /// <summary>The label whose value is the namespace, and the annotation with the entries.</summary>

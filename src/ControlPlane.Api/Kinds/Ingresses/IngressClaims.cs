@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -9,6 +10,7 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 /// Decides which namespace serves each host, and which Ingresses fit their namespace's budget (ADR 131). The controller
 /// and every proxy compute it from the same objects. Immutable.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class IngressClaims
 {
     /// <summary>A namespace's budget of Ingresses, rules, paths, TLS entries and TLS hosts together.</summary>

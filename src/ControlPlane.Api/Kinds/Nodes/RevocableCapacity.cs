@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
@@ -8,6 +9,7 @@ namespace ControlPlane.Api.Kinds.Nodes;
 /// An agent's report of what its regular pods request beyond their predicted peak. It includes what borrowers already
 /// use, and excludes capacity that no pod requests.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RevocableCapacity(long cpuMilli, long memoryBytes, DateTimeOffset time)
 {
     /// <summary>The node annotation, such as <c>cpu=1200m,memory=2Gi,time=2026-01-01T00:00:00Z</c>.</summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace ControlPlane.Api.Kinds.PersistentVolumes;
 
 /// <summary>The annotations that protect the data of the built-in provisioner.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class LocalVolumeAnnotations
 {
     /// <summary>On a claim: when to back it up, as a cron expression in UTC.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 
@@ -8,6 +9,7 @@ namespace ControlPlane.Api.Kinds.Services;
 /// take the traffic of all pods to any address (CVE-2020-8554).
 /// </summary>
 /// <param name="Setting">CIDRs separated by commas. Invalid ones allow nothing.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ExternalIpRanges(string Setting)
 {
     /// <summary>The key in the ConfigMap <see cref="ClusterFeature.Key"/>, which agents watch.</summary>
