@@ -144,9 +144,10 @@ internal sealed class StructuralSchema
     public static StructuralSchema Anything { get; } = new() { PreservesUnknownFields = true, IsNullable = true };
 
     /// <summary>Returns a JSON number as a double, or null for any other node.</summary>
-    public static double? NumberOf(JsonNode? node) =>
-        node is not JsonValue value || value.GetValueKind() != JsonValueKind.Number ? null
-        : value.TryGetValue(out double number)
-            || double.TryParse(value.ToJsonString(), CultureInfo.InvariantCulture, out number) ? number
-        : null;
+    public static double? NumberOf(JsonNode? node)
+    {
+        if (node is not JsonValue value || value.GetValueKind() != JsonValueKind.Number) return null;
+        if (value.TryGetValue(out double number)) return number;
+        return double.TryParse(value.ToJsonString(), CultureInfo.InvariantCulture, out number) ? number : null;
+    }
 }

@@ -43,9 +43,14 @@ internal sealed class StructuralValidation
         _budget = budget ?? new(StepCountMax);
     }
 
-    private string CurrentPath => _root.Length == 0 ? _path.ToString()
-        : _path.Depth == 0 ? _root
-        : $"{_root}.{_path}";
+    private string CurrentPath
+    {
+        get
+        {
+            if (_root.Length == 0) return _path.ToString();
+            return _path.Depth == 0 ? _root : $"{_root}.{_path}";
+        }
+    }
 
     private bool ShouldStop => _budget.IsExhausted || _hasProbeFailed;
 

@@ -71,7 +71,8 @@ internal sealed class JsonPath
         }
 
         rest = rest[at..];
-        return name.Length == 0 ? null : name.ToString() == "*" ? new Step.All() : new Step.Member(name.ToString());
+        if (name.Length == 0) return null;
+        return name.ToString() == "*" ? new Step.All() : new Step.Member(name.ToString());
     }
 
     private static Step? Bracket(ref ReadOnlySpan<char> rest)

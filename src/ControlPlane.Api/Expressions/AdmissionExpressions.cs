@@ -148,10 +148,11 @@ public sealed class AdmissionExpressions
         string Text, Expression? Code, string Message, Expression? MessageCode, string Reason)
     {
         // Falls back to the static message if messageExpression fails or returns an unusable string.
-        public string MessageIn(AdmissionEnvironment environment) =>
-            MessageCode is not null && environment.Run(MessageCode) is string text
-                && text.Trim() is { Length: > 0 and <= MessageLengthMax } made && !made.Contains('\n') ? made
-            : Message.Length > 0 ? Message
-            : $"failed expression: {Text}";
+        public string MessageIn(AdmissionEnvironment environment)
+        {
+            var computed = MessageCode is null ? null : (environment.Run(MessageCode) as string)?.Trim();
+            if (computed is { Length: > 0 and <= MessageLengthMax } && !computed.Contains('\n')) return computed;
+            return Message.Length > 0 ? Message : $"failed expression: {Text}";
+        }
     }
 }

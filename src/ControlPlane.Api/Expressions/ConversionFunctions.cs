@@ -91,7 +91,8 @@ internal static class ConversionFunctions
     // Matches Go's %g: the shortest round-trip digits, with an exponent from 1e6 up and below 1e-4.
     private static string ShowDouble(double number)
     {
-        if (!double.IsFinite(number)) return double.IsNaN(number) ? "NaN" : number > 0 ? "+Inf" : "-Inf";
+        if (double.IsNaN(number)) return "NaN";
+        if (double.IsInfinity(number)) return number > 0 ? "+Inf" : "-Inf";
         var shortest = Math.Abs(number).ToString(CultureInfo.InvariantCulture);
         var sign = double.IsNegative(number) ? "-" : "";
         if (Math.Abs(number) is 0 or (>= 1e-4 and < 1e6)) return sign + shortest;

@@ -99,7 +99,8 @@ internal static class Evaluators
     {
         if (!run.Budget.Spend(1)) return CelError.CostLimitExceeded;
         var value = condition(run);
-        return value is bool holds ? (holds ? yes(run) : no(run)) : value as CelError ?? CelError.NoOverload;
+        if (value is not bool holds) return value as CelError ?? CelError.NoOverload;
+        return holds ? yes(run) : no(run);
     };
 
     /// <param name="optional">The indexes of optional items, which are omitted if empty.</param>

@@ -16,9 +16,7 @@ internal static class OperatorFunctions
         Function.Of<long, long>("_*_(int, int) -> int", (a, b) => Int((Int128)a * b)),
         Function.Of<long, long>("_/_(int, int) -> int",
             (a, b) => b == 0 ? new CelError("division by zero") : Int((Int128)a / b)),
-        Function.Of<long, long>("_%_(int, int) -> int",
-            (a, b) => b == 0 ? new CelError("modulus by zero")
-                : a == long.MinValue && b == -1 ? new CelError("integer overflow") : Int((Int128)a % b)),
+        Function.Of<long, long>("_%_(int, int) -> int", Remainder),
         Function.Of<long>("-_(int) -> int", a => Int(-(Int128)a)),
         Function.Of<ulong, ulong>("_+_(uint, uint) -> uint", (a, b) => Uint((Int128)a + b)),
         Function.Of<ulong, ulong>("_-_(uint, uint) -> uint", (a, b) => Uint((Int128)a - b)),
@@ -80,6 +78,13 @@ internal static class OperatorFunctions
         .. Comparisons("_>_", order => order > 0),
         .. Comparisons("_>=_", order => order >= 0),
     ];
+
+    private static object Remainder(long dividend, long divisor)
+    {
+        if (divisor == 0) return new CelError("modulus by zero");
+        if (dividend == long.MinValue && divisor == -1) return new CelError("integer overflow");
+        return Int((Int128)dividend % divisor);
+    }
 
     /// <summary>Returns the number as an <c>int</c>, or an overflow error.</summary>
     public static object Int(Int128 number) =>

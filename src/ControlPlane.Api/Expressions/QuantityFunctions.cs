@@ -30,7 +30,12 @@ internal static class QuantityFunctions
             (one, other) => (long)Math.Sign(one.CompareTo(other))),
     ];
 
-    private static object Sign(Quantity quantity) => quantity.IsZero ? 0L : quantity.IsNegative ? -1L : 1L;
+    private static object Sign(Quantity quantity) => quantity switch
+    {
+        { IsZero: true } => 0L,
+        { IsNegative: true } => -1L,
+        _ => 1L,
+    };
 
     private static bool IsInteger(Quantity quantity) => quantity == Quantity.FromValue(quantity.Value);
 }

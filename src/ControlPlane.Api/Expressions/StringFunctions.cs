@@ -127,6 +127,13 @@ internal static class StringFunctions
             }
         });
 
+    /// <summary>Returns the index after the code point at <paramref name="index"/>, or -1 at the end.</summary>
+    private static int AfterCodePoint(string text, int index)
+    {
+        if (index >= text.Length) return -1;
+        return index + (char.IsSurrogatePair(text, index) ? 2 : 1);
+    }
+
     private static object Replace(string text, string old, string other, long countMax)
     {
         var result = new StringBuilder();
@@ -136,7 +143,7 @@ internal static class StringFunctions
         {
             var found = old.Length > 0 || count == 0
                 ? text.IndexOf(old, start, StringComparison.Ordinal)
-                : start < text.Length ? start + (char.IsSurrogatePair(text, start) ? 2 : 1) : -1;
+                : AfterCodePoint(text, start);
             if (found < 0) break;
             result.Append(text, start, found - start).Append(other);
             start = found + old.Length;

@@ -66,10 +66,12 @@ internal readonly record struct FieldChanges(FieldSet Changed, FieldSet Removed)
             if (!changes.IsEmpty) parts.Add(member?.Key ?? PathElements.OfField(name), changes);
         }
 
-        JsonNode? ValueOf(JsonObject? map, string name, FieldMember? member) => map is null ? FieldType.Absent
-            : map.TryGetPropertyValue(name, out var value) ? value
-            : hasImplicit && member is { IsImplicit: true } ? member.Default
-            : FieldType.Absent;
+        JsonNode? ValueOf(JsonObject? map, string name, FieldMember? member)
+        {
+            if (map is null) return FieldType.Absent;
+            if (map.TryGetPropertyValue(name, out var value)) return value;
+            return hasImplicit && member is { IsImplicit: true } ? member.Default : FieldType.Absent;
+        }
     }
 
     private static void CompareLists(

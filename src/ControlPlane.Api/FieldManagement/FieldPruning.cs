@@ -49,10 +49,12 @@ internal static class FieldPruning
     }
 
     /// <summary>Replaces the parts of fields that a schema change has made atomic with the fields themselves.</summary>
-    public static FieldSet CollapseAtomic(FieldType type, FieldSet fields) => type.IsAtomic
-        ? fields.Children.IsEmpty ? fields : FieldSet.Leaf
-        : fields.Select(
+    public static FieldSet CollapseAtomic(FieldType type, FieldSet fields)
+    {
+        if (type.IsAtomic) return fields.Children.IsEmpty ? fields : FieldSet.Leaf;
+        return fields.Select(
             fields.IsMember, type, static (child, type) => CollapseAtomic(type.TypeAt(child.Key), child.Set));
+    }
 
     // Makes every declared field a member if one of its descendants is.
     private static FieldSet WithParents(FieldType type, FieldSet fields, bool isDeclared = false) =>

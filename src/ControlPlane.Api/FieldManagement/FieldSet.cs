@@ -105,9 +105,12 @@ internal sealed class FieldSet
         : Select(IsMember && !other.IsMember, other, static (child, set) => child.Set.Except(set[child.Key]));
 
     /// <summary>Removes the other set's members and their descendants.</summary>
-    public FieldSet ExceptSubtrees(FieldSet other) => IsEmpty || other.IsEmpty ? this
-        : other.IsMember ? Empty
-        : Select(IsMember, other, static (child, set) => child.Set.ExceptSubtrees(set[child.Key]));
+    public FieldSet ExceptSubtrees(FieldSet other)
+    {
+        if (IsEmpty || other.IsEmpty) return this;
+        if (other.IsMember) return Empty;
+        return Select(IsMember, other, static (child, set) => child.Set.ExceptSubtrees(set[child.Key]));
+    }
 
     /// <summary>Maps each subtree. Returns this instance if nothing changes.</summary>
     public FieldSet Select<T>(bool isMember, T state, Func<Child, T, FieldSet> map)

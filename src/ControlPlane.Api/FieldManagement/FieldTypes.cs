@@ -101,14 +101,13 @@ internal static class FieldTypes
             members["metadata"] = new("metadata", () => Named("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
         }
 
+        var undeclared = isOpen || members.Count == 0 ? Schemaless : null;
         return new()
         {
             Shapes = schema.Type == "object" ? ValueShapes.Map : ValueShapes.Any,
             IsAtomic = schema.IsAtomic && !isResource,
             Members = members.ToFrozenDictionary(StringComparer.Ordinal),
-            Element = schema.AdditionalProperties is { } values ? Of(values, isOpen)
-                : isOpen || members.Count == 0 ? Schemaless
-                : null,
+            Element = schema.AdditionalProperties is { } values ? Of(values, isOpen) : undeclared,
         };
     }
 }

@@ -46,11 +46,14 @@ internal sealed record ManagedEntry(
     }
 
     /// <summary>Orders applies before updates, and then the oldest first.</summary>
-    public static int Compare(ManagedEntry a, ManagedEntry b) => a.IsApply != b.IsApply ? (a.IsApply ? -1 : 1)
-        : a.Time != b.Time ? string.CompareOrdinal(a.Time, b.Time)
-        : a.Manager != b.Manager ? string.CompareOrdinal(a.Manager, b.Manager)
-        : a.ApiVersion != b.ApiVersion ? string.CompareOrdinal(a.ApiVersion, b.ApiVersion)
-        : string.CompareOrdinal(a.Subresource, b.Subresource);
+    public static int Compare(ManagedEntry a, ManagedEntry b)
+    {
+        if (a.IsApply != b.IsApply) return a.IsApply ? -1 : 1;
+        if (a.Time != b.Time) return string.CompareOrdinal(a.Time, b.Time);
+        if (a.Manager != b.Manager) return string.CompareOrdinal(a.Manager, b.Manager);
+        if (a.ApiVersion != b.ApiVersion) return string.CompareOrdinal(a.ApiVersion, b.ApiVersion);
+        return string.CompareOrdinal(a.Subresource, b.Subresource);
+    }
 
     public ManagedEntry With(FieldSet fields) => ReferenceEquals(fields, Fields) ? this : this with { Fields = fields };
 

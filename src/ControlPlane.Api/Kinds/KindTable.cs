@@ -172,9 +172,11 @@ public static class KindTable
     /// <summary>
     /// Returns the rules of a built-in or custom resource. Any other resource gets the default rules.
     /// </summary>
-    public static KindRules RulesOf(ResourceDescriptor resource) =>
-        CustomKind.Of(resource) is { } custom ? custom.Rules
-        : RulesByKind.TryGetValue(resource, out var rules) ? rules : KindRules.PlainFor(resource);
+    public static KindRules RulesOf(ResourceDescriptor resource)
+    {
+        if (CustomKind.Of(resource) is { } custom) return custom.Rules;
+        return RulesByKind.TryGetValue(resource, out var rules) ? rules : KindRules.PlainFor(resource);
+    }
 
     /// <summary>Returns a resource's columns for <c>kubectl get</c>, starting with the name.</summary>
     public static ImmutableArray<TableColumn> ColumnsOf(ResourceDescriptor resource) =>

@@ -122,8 +122,8 @@ public static class OpenApiDocuments
     {
         var body = Common(operation, V2Parameter);
         body["consumes"] = StringArray(operation.IsPatch ? operation.PatchMediaTypes : ["*/*"]);
-        body["produces"] = StringArray(operation.Response is null ? ["text/plain"] : operation.Action == "list"
-            ? WatchMediaTypes : MediaTypes);
+        var responseTypes = operation.Action == "list" ? WatchMediaTypes : MediaTypes;
+        body["produces"] = StringArray(operation.Response is null ? ["text/plain"] : responseTypes);
         body["schemes"] = StringArray(["https"]);
         if (operation.Request is { } request)
         {

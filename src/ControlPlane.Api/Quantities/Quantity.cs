@@ -19,7 +19,7 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
 
     private Quantity(Int128 nano, QuantityFormat format)
     {
-        _nano = nano > NanoMax ? NanoMax : nano < -NanoMax ? -NanoMax : nano;
+        _nano = Int128.Clamp(nano, -NanoMax, NanoMax);
         _format = format;
     }
 
@@ -100,7 +100,7 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
     {
         var (quotient, remainder) = Int128.DivRem(_nano, nanoPerStep);
         if (remainder != 0) quotient += _nano < 0 ? -1 : 1;
-        return quotient > long.MaxValue ? long.MaxValue : quotient < -long.MaxValue ? -long.MaxValue : (long)quotient;
+        return (long)Int128.Clamp(quotient, -long.MaxValue, long.MaxValue);
     }
 }
 

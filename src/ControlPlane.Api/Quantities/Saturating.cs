@@ -46,6 +46,5 @@ public static class Saturating
     /// <summary>
     /// Clamps a timer delay to between zero and one day. The caller must check the time again when the timer fires.
     /// </summary>
-    public static TimeSpan TimerWait(TimeSpan wait) =>
-        wait < TimeSpan.Zero ? TimeSpan.Zero : wait < TimerWaitMax ? wait : TimerWaitMax;
+    public static TimeSpan TimerWait(TimeSpan wait) => new(Math.Clamp(wait.Ticks, 0, TimerWaitMax.Ticks));
 }

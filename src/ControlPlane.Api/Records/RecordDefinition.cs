@@ -119,11 +119,10 @@ internal static class RecordDefinition
     private static string TypeOf(RecordField field)
     {
         var type = RecordSchema.WithoutNull(field.Property.PropertyType);
-        return type == typeof(bool) ? "boolean"
-            : type == typeof(DateTimeOffset) ? "date"
-            : RecordSchema.IsFloatingPoint(type) ? "number"
-            : type.IsPrimitive ? "integer"
-            : "string";
+        if (type == typeof(bool)) return "boolean";
+        if (type == typeof(DateTimeOffset)) return "date";
+        if (RecordSchema.IsFloatingPoint(type)) return "number";
+        return type.IsPrimitive ? "integer" : "string";
     }
 
     private static JsonArray StringArray(ImmutableArray<string> texts) =>

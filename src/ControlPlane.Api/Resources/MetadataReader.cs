@@ -107,8 +107,12 @@ public static class MetadataReader
         return array[start..(int)reader.BytesConsumed];
     }
 
-    private static bool? Flag(ReadOnlySpan<byte> value) =>
-        value.SequenceEqual("true"u8) ? true : value.SequenceEqual("false"u8) ? false : null;
+    private static bool? Flag(ReadOnlySpan<byte> value)
+    {
+        if (value.SequenceEqual("true"u8)) return true;
+        if (value.SequenceEqual("false"u8)) return false;
+        return null;
+    }
 
     // Caches hold many objects with the same namespace and owners.
     private static string Interned(ReadOnlySpan<byte> value) =>

@@ -42,7 +42,12 @@ public readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         var value = 0L;
         foreach (var (index, part) in parts.Index())
         {
-            var radix = part is ['0', 'x' or 'X', ..] ? 16 : part is ['0', ..] ? 8 : 10;
+            var radix = part switch
+            {
+                ['0', 'x' or 'X', ..] => 16,
+                ['0', ..] => 8,
+                _ => 10,
+            };
             var digits = part.AsSpan(radix == 16 ? 2 : 0);
             if (digits.IsEmpty) return null;
             // The last part fills the remaining bytes.

@@ -17,12 +17,16 @@ internal readonly struct FieldRef(string name, int index, string? key)
     public static implicit operator FieldRef((string Map, string Key) entry) => new(entry.Map, -1, entry.Key);
 
     /// <summary>Returns the selected value, or null if it is absent.</summary>
-    public JsonNode? ValueIn(JsonObject owner) => key is not null ? owner.At(name, key)
-        : index >= 0 ? (owner[name] as JsonArray)?.ElementAtOrDefault(index)
-        : name.Length == 0 ? owner
-        : owner[name];
+    public JsonNode? ValueIn(JsonObject owner)
+    {
+        if (key is not null) return owner.At(name, key);
+        if (index >= 0) return (owner[name] as JsonArray)?.ElementAtOrDefault(index);
+        return name.Length == 0 ? owner : owner[name];
+    }
 
-    public override string ToString() => key is not null ? $"{name}[{key}]"
-        : index >= 0 ? string.Create(CultureInfo.InvariantCulture, $"{name}[{index}]")
-        : name;
+    public override string ToString()
+    {
+        if (key is not null) return $"{name}[{key}]";
+        return index >= 0 ? string.Create(CultureInfo.InvariantCulture, $"{name}[{index}]") : name;
+    }
 }

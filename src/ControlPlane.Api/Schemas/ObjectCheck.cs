@@ -46,7 +46,8 @@ internal sealed class ObjectCheck
     {
         var own = Parent?.PathOf((Name, _index)) ?? "";
         var last = field.ToString();
-        return own.Length == 0 ? last : last.Length == 0 ? own : $"{own}.{last}";
+        if (own.Length == 0) return last;
+        return last.Length == 0 ? own : $"{own}.{last}";
     }
 
     /// <exception cref="ApiException">422 with all errors of the document, if it has any.</exception>

@@ -101,7 +101,8 @@ public static class ObjectNames
     public static string? LabelValueProblem(string value)
     {
         if (value.Length == 0) return null;
-        return IsNamePart(value) ? value.Length > 63 ? "must be no more than 63 bytes" : null : LabelValue;
+        if (!IsNamePart(value)) return LabelValue;
+        return value.Length > 63 ? "must be no more than 63 bytes" : null;
     }
 
     private static string? TooLong(string name, int lengthMax) =>

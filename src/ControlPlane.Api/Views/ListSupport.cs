@@ -17,13 +17,15 @@ internal abstract record ListSupport(JsonConverter Converter, object Unset, obje
 
     /// <summary>Returns null for a value type that a native binary has no code for.</summary>
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "All classes share the code of Of<string>.")]
-    public static ListSupport? Precompiled(Type element) =>
-        element == typeof(int) ? new Of<int>()
-        : element == typeof(long) ? new Of<long>()
-        : element == typeof(JsonElement) ? new Of<JsonElement>()
-        : element == typeof(string) ? new Of<string>()
-        : element.IsValueType ? null
-        : (ListSupport)Activator.CreateInstance(typeof(Of<>).MakeGenericType(element))!;
+    public static ListSupport? Precompiled(Type element)
+    {
+        if (element == typeof(int)) return new Of<int>();
+        if (element == typeof(long)) return new Of<long>();
+        if (element == typeof(JsonElement)) return new Of<JsonElement>();
+        if (element == typeof(string)) return new Of<string>();
+        if (element.IsValueType) return null;
+        return (ListSupport)Activator.CreateInstance(typeof(Of<>).MakeGenericType(element))!;
+    }
 
     private sealed record Of<T>()
         : ListSupport(new NullAsEmptyConverter<T>(), default(ImmutableArray<T>), ImmutableArray<T>.Empty);

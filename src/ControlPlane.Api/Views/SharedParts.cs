@@ -31,8 +31,11 @@ internal sealed class SharedParts<T>
     /// <summary>
     /// Returns the cached value for the JSON, or deserializes it. Empty input yields the default value.
     /// </summary>
-    public T? Read(ReadOnlySpan<byte> json, JsonTypeInfo<T> type) => json.IsEmpty ? default
-        : TryFind(json, out var part) ? part : Add(json, JsonSerializer.Deserialize(json, type));
+    public T? Read(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
+    {
+        if (json.IsEmpty) return default;
+        return TryFind(json, out var part) ? part : Add(json, JsonSerializer.Deserialize(json, type));
+    }
 
     /// <summary>Like <c>Read</c>, but first removes the members that differ between sibling objects.</summary>
     /// <param name="values">Receives the ranges of the removed members' values.</param>

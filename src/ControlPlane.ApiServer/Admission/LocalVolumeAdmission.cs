@@ -73,8 +73,8 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
     // The leader acts with its own permissions, so the caller must have them too. A file may be of any namespace.
     private void AuthorizeRestore(AdmissionRequest request, JsonObject? spec)
     {
-        var source = spec.Text("file") != "" ? null
-            : spec.Text("backupNamespace") is [_, ..] other ? other : request.Namespace;
+        var backupNamespace = spec.Text("backupNamespace") is [_, ..] other ? other : request.Namespace;
+        var source = spec.Text("file") != "" ? null : backupNamespace;
         authorizer.Require(request.Caller,
             new("get", request.Resource.Group, "volumebackups", "data", source, spec.TextOrNull("backup"), ""));
         foreach (var verb in spec.Flag("replace") == true ? (string[])["create", "delete"] : ["create"])

@@ -25,9 +25,12 @@ internal sealed class RuntimeAnnotationAdmission : AdmissionPlugin
             throw ApiErrors.Invalid(request.Resource.Kind, request.Name, errors);
         }
 
-        IEnumerable<(string Path, string Value)> ValuesOf(JsonObject? document) => document is null ? []
-            : request.Resource == Pod.Resource ? [("", ValueOf(document))]
-            : WorkloadTemplates.Of(document, request.Resource).Select(one => ($"{one.Path}.", ValueOf(one.Pod)));
+        IEnumerable<(string Path, string Value)> ValuesOf(JsonObject? document)
+        {
+            if (document is null) return [];
+            if (request.Resource == Pod.Resource) return [("", ValueOf(document))];
+            return WorkloadTemplates.Of(document, request.Resource).Select(one => ($"{one.Path}.", ValueOf(one.Pod)));
+        }
     }
 
     private static string ValueOf(JsonObject pod) => pod.Text("metadata", "annotations", RuntimeLabels.Runtime);

@@ -128,15 +128,14 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
         {
             if (!_byNode.TryGetValue(node, out var agents))
             {
-                return _closedAt.ContainsKey(node) ? PingResult.Disconnected
-                    : _stalledAt.TryGetValue(node, out var since) && IsMoveOverdue(since) ? PingResult.Pending
-                    : PingResult.Unknown;
+                if (_closedAt.ContainsKey(node)) return PingResult.Disconnected;
+                var isOverdue = _stalledAt.TryGetValue(node, out var since) && IsMoveOverdue(since);
+                return isOverdue ? PingResult.Pending : PingResult.Unknown;
             }
 
-            return agents.Exists(one => one is { HasPing: true, PingResult: PingResult.Responded })
-                ? PingResult.Responded
-                : agents.TrueForAll(IsSilent) ? PingResult.Pending
-                : PingResult.Unknown;
+            var hasResponded = agents.Exists(one => one is { HasPing: true, PingResult: PingResult.Responded });
+            if (hasResponded) return PingResult.Responded;
+            return agents.TrueForAll(IsSilent) ? PingResult.Pending : PingResult.Unknown;
         }
     }
 

@@ -89,14 +89,19 @@ public sealed class AuditPolicy
 
         public FormatException Invalid(string expected) => new($"{Path}: {Fields.Show(Node)}: expected {expected}");
 
-        public Field Map(params string[] names) => Node is not JsonObject map ? throw Invalid("a map")
-            : map.Select(member => member.Key).Except(names).FirstOrDefault() is { } unknown
-                ? throw new FormatException($"{this[unknown].Path}: unknown field; use {string.Join(", ", names)}")
-                : this;
+        public Field Map(params string[] names)
+        {
+            if (Node is not JsonObject map) throw Invalid("a map");
+            if (map.Select(member => member.Key).Except(names).FirstOrDefault() is not { } unknown) return this;
+            throw new FormatException($"{this[unknown].Path}: unknown field; use {string.Join(", ", names)}");
+        }
 
-        public List<T> List<T>(Func<Field, T> read) => Node is null ? []
-            : Node is JsonArray items ? [.. items.Select((item, index) => read(new($"{Path}[{index}]", item)))]
-            : throw Invalid("a list");
+        public List<T> List<T>(Func<Field, T> read) => Node switch
+        {
+            null => [],
+            JsonArray items => [.. items.Select((item, index) => read(new($"{Path}[{index}]", item)))],
+            _ => throw Invalid("a list"),
+        };
 
         public string String() => Node.TextOrNull() ?? throw Invalid("a string");
 

@@ -22,10 +22,12 @@ public sealed class Revocations(IReplicatedStore store, CertificateTrust certifi
 
     /// <summary>Returns whether a caller who once authenticated has since been revoked.</summary>
     /// <exception cref="StoreUnavailableException">The result needs a quorum, and there is none.</exception>
-    public ValueTask<bool> IsRevokedAsync(Caller caller, CancellationToken cancellationToken) =>
-        caller.Credential.Length == 0 ? new(false)
-            : CertificateOf(caller) is { } id ? new(certificates.IsRevoked(id))
-            : IsRevokedAsync(Credential.Parse(caller.Credential), cancellationToken);
+    public ValueTask<bool> IsRevokedAsync(Caller caller, CancellationToken cancellationToken)
+    {
+        if (caller.Credential.Length == 0) return ValueTask.FromResult(false);
+        if (CertificateOf(caller) is { } id) return ValueTask.FromResult(certificates.IsRevoked(id));
+        return IsRevokedAsync(Credential.Parse(caller.Credential), cancellationToken);
+    }
 
     /// <summary>
     /// Calls <paramref name="onRevoked"/> once, on any thread, when the caller is revoked, or immediately if it already
@@ -33,10 +35,12 @@ public sealed class Revocations(IReplicatedStore store, CertificateTrust certifi
     /// the identity's creation. The callback must not block or throw.
     /// </summary>
     /// <returns>Stops watching; no callback runs afterwards. Null if the caller cannot be revoked.</returns>
-    public IDisposable? Watch(Caller caller, Action onRevoked) =>
-        caller.Credential.Length == 0 ? null
-            : CertificateOf(caller) is { } id ? certificates.Watch(() => certificates.IsRevoked(id), onRevoked)
-            : Watch(Credential.Parse(caller.Credential), onRevoked);
+    public IDisposable? Watch(Caller caller, Action onRevoked)
+    {
+        if (caller.Credential.Length == 0) return null;
+        if (CertificateOf(caller) is { } id) return certificates.Watch(() => certificates.IsRevoked(id), onRevoked);
+        return Watch(Credential.Parse(caller.Credential), onRevoked);
+    }
 
     internal ValueTask<bool> IsRevokedAsync(Credential credential, CancellationToken cancellationToken)
     {

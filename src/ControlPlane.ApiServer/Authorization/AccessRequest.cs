@@ -29,7 +29,12 @@ public readonly record struct AccessRequest(
     public static AccessRequest For(
         string verb, ResourceDescriptor resource, string? @namespace, string? name = null, string? subresource = null)
     {
-        var scope = resource.IsNamespaced ? @namespace : resource is { Plural: "namespaces", Group: "" } ? name : null;
+        var scope = resource switch
+        {
+            { IsNamespaced: true } => @namespace,
+            { Plural: "namespaces", Group: "" } => name,
+            _ => null,
+        };
         return new(verb, resource.Group, resource.Plural, subresource, scope is "" ? null : scope, name, "")
         {
             Version = resource.Kind.Version,

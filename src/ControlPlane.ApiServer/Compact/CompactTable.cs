@@ -134,7 +134,8 @@ internal sealed class CompactTable(Selection selection, Func<Record, Record> red
             var delta = !entry.IsDeleted && bases.TryGetValue(name, out var old)
                 ? EndpointDelta.Encode(old.Json.Span, entry.Json.Span) : null;
             output.Write("{\"type\":"u8);
-            output.Write(entry.IsDeleted ? "\"DELETED\""u8 : delta is null ? "\"MODIFIED\""u8 : "\"DELTA\""u8);
+            if (entry.IsDeleted) output.Write("\"DELETED\""u8);
+            else output.Write(delta is null ? "\"MODIFIED\""u8 : "\"DELTA\""u8);
             output.Write(",\"object\":"u8);
             StoredForm.WriteWithResourceVersion(output, delta is null ? entry.Json.Span : delta, entry.Revision);
             output.Write("}\n"u8);

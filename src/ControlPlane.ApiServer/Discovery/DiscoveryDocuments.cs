@@ -13,8 +13,14 @@ internal static class DiscoveryDocuments
     // The Kubernetes API version that this server implements. Clients use it for feature detection.
     private const string Minor = "34";
 
-    private static string SystemName =>
-        OperatingSystem.IsWindows() ? "windows" : OperatingSystem.IsMacOS() ? "darwin" : "linux";
+    private static string SystemName
+    {
+        get
+        {
+            if (OperatingSystem.IsWindows()) return "windows";
+            return OperatingSystem.IsMacOS() ? "darwin" : "linux";
+        }
+    }
 
     private static string ArchitectureName =>
         RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? "arm64" : "amd64";

@@ -103,8 +103,12 @@ internal sealed class PolicyAdmission(PipelineContext context, IAuthorizer autho
             }
         }
 
-        var failures = isMatch ? policy.Expressions.Validate(inputs, reviewed.Authorize)
-            : error is null ? [] : [(error, "", true, 0)];
+        var failures = (isMatch, error) switch
+        {
+            (true, _) => policy.Expressions.Validate(inputs, reviewed.Authorize),
+            (false, null) => [],
+            (false, { } matchError) => [(matchError, "", true, 0)],
+        };
         foreach (var (message, reason, isError, index) in failures)
         {
             if (isError && policy.IgnoresFailure) continue;
@@ -164,18 +168,24 @@ internal sealed class PolicyAdmission(PipelineContext context, IAuthorizer autho
             return Fail(binding, "binding", "paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
         }
 
-        var space = !resource.IsNamespaced ? null : reference.Namespace is "" ? request.Namespace : reference.Namespace;
+        var referencedNamespace = reference.Namespace is "" ? request.Namespace : reference.Namespace;
+        var space = resource.IsNamespaced ? referencedNamespace : null;
         if (resource.IsNamespaced && space is null)
         {
             return Fail(binding, "binding",
                 "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources");
         }
 
-        List<JsonObject?> found = reference.Name.Length == 0
-            ? [.. context.Documents(request.View, resource, space).Where(reference.Selector.Matches)]
-            : context.Find(request.View, new(resource, space, reference.Name)) is { } record
-                ? [StoredObjects.ToObject(resource, record).ToDocument()]
-                : [];
+        List<JsonObject?> found = [];
+        if (reference.Name.Length == 0)
+        {
+            found.AddRange(context.Documents(request.View, resource, space).Where(reference.Selector.Matches));
+        }
+        else if (context.Find(request.View, new(resource, space, reference.Name)) is { } record)
+        {
+            found.Add(StoredObjects.ToObject(resource, record).ToDocument());
+        }
+
         return found.Count > 0 || reference.IsOptional
             ? found
             : Fail(binding, "binding", "no params found for policy binding with `Deny` parameterNotFoundAction");

@@ -27,9 +27,14 @@ internal sealed class PolicyParamAdmission(PipelineContext context, IAuthorizer 
             return;
         }
 
-        var policy = isPolicy ? request.Object
-            : context.Find(request.View, new(Registrations.Policies, null, request.Object.Text("spec", "policyName")))
-                is { } record ? StoredObjects.ToDocument(record) : null;
+        var policy = request.Object;
+        if (!isPolicy)
+        {
+            var policyName = request.Object.Text("spec", "policyName");
+            var record = context.Find(request.View, new(Registrations.Policies, null, policyName));
+            policy = record is null ? null : StoredObjects.ToDocument(record);
+        }
+
         // While the kind is unknown, it could turn out to be any.
         var (group, plural) = BoundPolicy.ParamKindOf(policy) is not { } kind ? ("*", "*")
             : (kind.Group, context.Kinds.At(request.View).TryFind(kind, out var resource) ? resource.Plural : "*");

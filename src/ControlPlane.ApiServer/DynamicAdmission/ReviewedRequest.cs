@@ -25,15 +25,29 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
     public ResourceRegistry Kinds => field ??= context.Kinds.At(request.View);
 
     /// <summary>What a <c>namespaceSelector</c> is matched against, or null if it does not apply.</summary>
-    public JsonObject? LabeledNamespace =>
-        !IsNamespace ? StoredNamespace : request.Target.WritesObject ? request.Object : request.OldObject;
+    public JsonObject? LabeledNamespace
+    {
+        get
+        {
+            if (!IsNamespace) return StoredNamespace;
+            return request.Target.WritesObject ? request.Object : request.OldObject;
+        }
+    }
 
     private bool IsNamespace => request.Resource == Namespace.Resource;
 
-    // A missing namespace has only the label that every namespace has.
-    private JsonObject? StoredNamespace => field ??= !request.Resource.IsNamespaced ? null
-        : request.NamespaceRecord is { } record ? StoredObjects.ToObject(Namespace.Resource, record).ToDocument()
-        : new()
+    private JsonObject? StoredNamespace => field ??= ReadNamespace();
+
+    private JsonObject? ReadNamespace()
+    {
+        if (!request.Resource.IsNamespaced) return null;
+        if (request.NamespaceRecord is { } record)
+        {
+            return StoredObjects.ToObject(Namespace.Resource, record).ToDocument();
+        }
+
+        // A missing namespace has only the label that every namespace has.
+        return new()
         {
             ["metadata"] = new JsonObject
             {
@@ -41,6 +55,7 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
                 ["labels"] = new JsonObject { ["kubernetes.io/metadata.name"] = request.Namespace },
             },
         };
+    }
 
     public static string NameOf(AdmissionOperation operation) => operation switch
     {

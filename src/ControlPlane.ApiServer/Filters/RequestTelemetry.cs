@@ -52,11 +52,17 @@ internal sealed class RequestTelemetry(MetricsPage page, ResourceRegistry builtI
         var method = http.Request.Method is var sent and ("GET" or "HEAD" or "POST" or "PUT" or "PATCH" or "DELETE")
             ? sent : Other;
         var code = new Label("code", Codes.GetOrAdd(status, static one => one.ToString(CultureInfo.InvariantCulture)));
-        _byVerb.Add(1, code, new("verb", !info.IsResource ? method : info.Verb is "" ? Other : info.Verb));
+        var resourceVerb = info.Verb is "" ? Other : info.Verb;
+        _byVerb.Add(1, code, new("verb", info.IsResource ? resourceVerb : method));
 
         // Anyone can cause a 401, so those do not use up series.
-        var resource = new Label("resource", !info.IsResource || status == 401 ? ""
-            : builtIn.TryFind(info.Group, info.Version, info.Resource, out var known) ? known.Plural : Other);
+        var plural = "";
+        if (info.IsResource && status != 401)
+        {
+            plural = builtIn.TryFind(info.Group, info.Version, info.Resource, out var known) ? known.Plural : Other;
+        }
+
+        var resource = new Label("resource", plural);
         var verb = new Label("verb", info.Verb switch { "list" => "LIST", "watch" => "WATCH", _ => method });
         _byResource.Add(1, code, resource, verb);
         // The routes of our own include agent streams and file transfers.

@@ -70,10 +70,13 @@ internal sealed partial class ApiMiddleware(
         }
     }
 
-    private AuditRecord? BeginAudit(HttpContext http, RequestInfo info, Caller caller) =>
-        audit is null ? null
-        : RegistryRoute.Of(http.Request) is { } route ? audit.Begin(http, caller, route.Access, "registry", false)
-        : audit.Begin(http, caller, info.Access, null, info.IsLongRunning, info.Version);
+    private AuditRecord? BeginAudit(HttpContext http, RequestInfo info, Caller caller)
+    {
+        if (audit is null) return null;
+        return RegistryRoute.Of(http.Request) is { } route
+            ? audit.Begin(http, caller, route.Access, "registry", false)
+            : audit.Begin(http, caller, info.Access, null, info.IsLongRunning, info.Version);
+    }
 
     // Streams, health checks, metrics and cluster administration bypass the concurrency limit and the request timeout.
     private static bool IsLimited(RequestInfo info) => !info.IsLongRunning

@@ -185,31 +185,10 @@ public sealed class ApiServerHost : IAsyncDisposable
             var middleware = Compose(
                 options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
                 identities, aggregator, metrics, images, tasks.Stopping);
-            app.Use(new HeaderBudget().InvokeAsync);
-            app.UseWebSockets(
-                new WebSocketOptions
-                {
-                    KeepAliveInterval = TimeSpan.FromSeconds(15),
-                    KeepAliveTimeout = TimeSpan.FromSeconds(15),
-                });
-            app.Use(RegistryRouter.AdaptCredentialsAsync);
-            app.Use((http, next) => middleware.InvokeAsync(http, _ => next(http)));
+            UseFilters(app, middleware);
             if (images is not null) app.Use(images.Router.InvokeAsync);
-            app.Use(
-                (http, next) => AgentStreamEndpoint.Serves(http.Request.Path) ? agents.ServeAsync(http)
-                    : AgentSessions.Serves(http.Request.Path) ? sessions.ServeAsync(http) : next(http));
-            var relay = new RelayEndpoint(connections, sessions, store, tasks.Stopping);
-            app.Use((http, next) =>
-                RelayEndpoint.Serves(http.Request.Path.Value) ? relay.ServeAsync(http) : next(http));
-            var live = app.Services.GetRequiredService<LiveContext>();
-            live.Logs = logs;
-            var events = new EventStreamEndpoint(live);
-            app.Use((http, next) =>
-                http.Request.Path == EventStreamEndpoint.Path ? events.ServeAsync(http) : next(http));
-            app.UseRouting();
-            // SignalR registers this middleware. Unless it is placed explicitly it runs first, for every request.
-            app.UseAuthorization();
-            app.MapHub<LiveHub>(LiveHub.Path);
+            UseAgentEndpoints(app, agents, sessions, new RelayEndpoint(connections, sessions, store, tasks.Stopping));
+            UseLiveEndpoints(app, logs);
 
             await app.StartAsync(cancellationToken);
             var bound = app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses;
@@ -349,26 +328,10 @@ public sealed class ApiServerHost : IAsyncDisposable
         var usage = new UsageReader(pipeline, agents);
         foreach (var kind in UsageReader.Kinds(options.Registry)) pipeline.Computed[kind] = usage.ListAsync;
         var bodies = new RequestBody(options.Yaml, limits);
-        var logEndpoint = new LogEndpoint(logs, options.Time);
-        var exec = new ExecEndpoint(sessions, stopping);
-        var dialer = new PodDialer(pipeline, sessions);
-        pipeline.Context.Backends.Dialer = async (service, cancellationToken) =>
-            await dialer.DialServiceAsync(service.Namespace, service.Name, $"{service.Port}", cancellationToken);
-        var ports = new PortForwardEndpoint(sessions, dialer, stopping);
-        var proxy = new ProxyEndpoint(dialer, new KubeletEndpoints(pipeline, agents), stopping);
         var virtualObjects = new VirtualObjects(bodies, responses);
-        var subresources = new Dictionary<string, SubresourceEndpoint>(StringComparer.Ordinal)
-        {
-            ["attach"] = (http, target, _, _) => exec.AttachAsync(http, target.Key),
-            ["eviction"] = new EvictionEndpoint(pipeline, bodies, responses).ServeAsync,
-            ["exec"] = (http, target, _, _) => exec.ExecuteAsync(http, target.Key),
-            ["log"] = (http, target, _, _) => logEndpoint.ServeAsync(http, target.Key),
-            ["portforward"] = (http, target, _, _) => ports.ServeAsync(http, target.Key),
-            ["proxy"] = (http, target, _, _) => proxy.ServeAsync(http, target),
-            ["response"] = new OfferEndpoint(pipeline, bodies, responses).ServeAsync,
-            ["scale"] = new ScaleEndpoint(pipeline, bodies, responses).ServeAsync,
-            ["token"] = new TokenRequestEndpoint(pipeline.Context, identities.Issuer, virtualObjects).ServeAsync,
-        };
+        var subresources = CreateSubresources(
+            pipeline, bodies, responses, new LogEndpoint(logs, options.Time), sessions, agents,
+            new TokenRequestEndpoint(pipeline.Context, identities.Issuer, virtualObjects), stopping);
         var resources = new ResourceEndpoint(
             pipeline,
             bodies,
@@ -404,5 +367,71 @@ public sealed class ApiServerHost : IAsyncDisposable
             new RequestTelemetry(metrics, options.Registry),
             options.Audit,
             logging.CreateLogger<ApiMiddleware>());
+    }
+
+    /// <summary>Creates the subresources' endpoints, and lets the pipeline dial Services through agents.</summary>
+    private static Dictionary<string, SubresourceEndpoint> CreateSubresources(
+        ApiPipeline pipeline,
+        RequestBody bodies,
+        ResponseWriter responses,
+        LogEndpoint logEndpoint,
+        AgentSessions sessions,
+        AgentConnections agents,
+        TokenRequestEndpoint tokens,
+        CancellationToken stopping)
+    {
+        var exec = new ExecEndpoint(sessions, stopping);
+        var dialer = new PodDialer(pipeline, sessions);
+        pipeline.Context.Backends.Dialer = async (service, cancellationToken) =>
+            await dialer.DialServiceAsync(service.Namespace, service.Name, $"{service.Port}", cancellationToken);
+        var ports = new PortForwardEndpoint(sessions, dialer, stopping);
+        var proxy = new ProxyEndpoint(dialer, new KubeletEndpoints(pipeline, agents), stopping);
+        return new Dictionary<string, SubresourceEndpoint>(StringComparer.Ordinal)
+        {
+            ["attach"] = (http, target, _, _) => exec.AttachAsync(http, target.Key),
+            ["eviction"] = new EvictionEndpoint(pipeline, bodies, responses).ServeAsync,
+            ["exec"] = (http, target, _, _) => exec.ExecuteAsync(http, target.Key),
+            ["log"] = (http, target, _, _) => logEndpoint.ServeAsync(http, target.Key),
+            ["portforward"] = (http, target, _, _) => ports.ServeAsync(http, target.Key),
+            ["proxy"] = (http, target, _, _) => proxy.ServeAsync(http, target),
+            ["response"] = new OfferEndpoint(pipeline, bodies, responses).ServeAsync,
+            ["scale"] = new ScaleEndpoint(pipeline, bodies, responses).ServeAsync,
+            ["token"] = tokens.ServeAsync,
+        };
+    }
+
+    private static void UseFilters(WebApplication app, ApiMiddleware middleware)
+    {
+        app.Use(new HeaderBudget().InvokeAsync);
+        app.UseWebSockets(
+            new WebSocketOptions
+            {
+                KeepAliveInterval = TimeSpan.FromSeconds(15),
+                KeepAliveTimeout = TimeSpan.FromSeconds(15),
+            });
+        app.Use(RegistryRouter.AdaptCredentialsAsync);
+        app.Use((http, next) => middleware.InvokeAsync(http, _ => next(http)));
+    }
+
+    private static void UseAgentEndpoints(
+        WebApplication app, AgentStreamEndpoint agents, AgentSessions sessions, RelayEndpoint relay) =>
+        app.Use((http, next) =>
+        {
+            var path = http.Request.Path;
+            if (AgentStreamEndpoint.Serves(path)) return agents.ServeAsync(http);
+            if (AgentSessions.Serves(path)) return sessions.ServeAsync(http);
+            return RelayEndpoint.Serves(path.Value) ? relay.ServeAsync(http) : next(http);
+        });
+
+    private static void UseLiveEndpoints(WebApplication app, AgentLogs logs)
+    {
+        var live = app.Services.GetRequiredService<LiveContext>();
+        live.Logs = logs;
+        var events = new EventStreamEndpoint(live);
+        app.Use((http, next) => http.Request.Path == EventStreamEndpoint.Path ? events.ServeAsync(http) : next(http));
+        app.UseRouting();
+        // SignalR registers this middleware. Unless it is placed explicitly it runs first, for every request.
+        app.UseAuthorization();
+        app.MapHub<LiveHub>(LiveHub.Path);
     }
 }

@@ -64,11 +64,16 @@ internal static class ServerAddresses
 
         // A firewall can separate live servers' API ports, so a failed probe counts only if some server must be dead.
         var hasDead = unlisted.Exists(member => !member.Value) || probes.Count > unlisted.Count;
-        return [.. listed.Select(one =>
-            members.TryGetValue(one.Member, out var isReachable) ? one with { IsReady = isReachable }
-            : unlisted.Count == 0 ? (isComplete || one.Member != "" ? null : one with { IsReady = false })
-            : probes.TryGetValue(one.Address, out var responds) ? one with { IsReady = responds || !hasDead }
-            : one).OfType<ListedServer>().Distinct()];
+        return [.. listed.Select(Update).OfType<ListedServer>().Distinct()];
+
+        // Returns null for a server that has left.
+        ListedServer? Update(ListedServer one)
+        {
+            if (members.TryGetValue(one.Member, out var isReachable)) return one with { IsReady = isReachable };
+            if (unlisted.Count == 0) return isComplete || one.Member != "" ? null : one with { IsReady = false };
+            if (probes.TryGetValue(one.Address, out var responds)) return one with { IsReady = responds || !hasDead };
+            return one;
+        }
     }
 
     /// <summary>Returns the addresses that may belong to a member that runs an earlier release.</summary>

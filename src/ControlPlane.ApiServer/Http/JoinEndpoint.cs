@@ -113,10 +113,17 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
     {
         var view = await pipeline.Context.Store.ReadAsync(cancellationToken);
         if (view.Find(Node.Resource, null, scope.Pattern) is null) RequireNoAttachment(view, scope.Pattern);
-        var taken = scope.IsNumbered ? FindReal(view, scope)
-            : view.Find(Node.Resource, null, scope.Pattern) is not { } node ? null
-            : LegacyNodes.MayAdopt(view, node, podUids) ? null
-            : scope.Pattern;
+        string? taken = null;
+        if (scope.IsNumbered)
+        {
+            taken = FindReal(view, scope);
+        }
+        else if (view.Find(Node.Resource, null, scope.Pattern) is { } node
+            && !LegacyNodes.MayAdopt(view, node, podUids))
+        {
+            taken = scope.Pattern;
+        }
+
         if (taken is null) return;
         throw ApiErrors.NotNow($"node {taken} already exists. If another host has this name, choose a different"
             + " one with --name."

@@ -93,17 +93,27 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
         lock (_quota)
         {
             var used = _usedBytes ??= Recover();
-            var problem = bytes > options.QuotaBytes - used.Values.Sum()
-                ? $"the registry's quota of {ByteSize.Format(options.QuotaBytes)} is exceeded: raise --registry-quota"
-                : options.NamespaceQuotaBytes is { } limit && bytes > limit - used.GetValueOrDefault(namespaceUid)
-                ? $"the namespace's quota of {ByteSize.Format(limit)} is exceeded: raise --registry-namespace-quota"
-                : bytes > new DriveInfo(_uploads).AvailableFreeSpace - options.FreeMinBytes
-                ? $"the server's disk would have less than {ByteSize.Format(options.FreeMinBytes)} free: free some"
-                : null;
+            var problem = FindShortage(used, namespaceUid, bytes);
             if (problem is null) return;
             throw new DistributionException(
                 413, "DENIED", $"{problem}, or delete images with `controlplane delete imagetag NAME`");
         }
+    }
+
+    private string? FindShortage(Dictionary<string, long> used, string namespaceUid, long bytes)
+    {
+        if (bytes > options.QuotaBytes - used.Values.Sum())
+        {
+            return $"the registry's quota of {ByteSize.Format(options.QuotaBytes)} is exceeded: raise --registry-quota";
+        }
+
+        if (options.NamespaceQuotaBytes is { } limit && bytes > limit - used.GetValueOrDefault(namespaceUid))
+        {
+            return $"the namespace's quota of {ByteSize.Format(limit)} is exceeded: raise --registry-namespace-quota";
+        }
+
+        if (bytes <= new DriveInfo(_uploads).AvailableFreeSpace - options.FreeMinBytes) return null;
+        return $"the server's disk would have less than {ByteSize.Format(options.FreeMinBytes)} free: free some";
     }
 
     /// <exception cref="DistributionException">413 if the bytes do not fit.</exception>

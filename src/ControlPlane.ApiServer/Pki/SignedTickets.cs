@@ -34,9 +34,12 @@ public sealed class SignedTickets(Func<byte[]> key, TimeProvider time)
             && !_revoked.ContainsKey(ticket);
 
     /// <summary>Returns the payload of a valid ticket, or null if the ticket is invalid.</summary>
-    public string? PayloadOf(string ticket) => !IsValid(ticket) ? null
-        : ticket.Split('.') is [_, _, var payload, _] ? Encoding.UTF8.GetString(Base64Url.DecodeFromChars(payload))
-        : "";
+    public string? PayloadOf(string ticket)
+    {
+        if (!IsValid(ticket)) return null;
+        if (ticket.Split('.') is not [_, _, var payload, _]) return "";
+        return Encoding.UTF8.GetString(Base64Url.DecodeFromChars(payload));
+    }
 
     /// <summary>Revokes a ticket.</summary>
     /// <returns>False if it was invalid or another caller revoked it first.</returns>

@@ -43,13 +43,15 @@ internal static class HttpForwarder
 
         // Rewrites a redirect or link within the backend. A backend's redirect can combine the request's host with its
         // own port, but a link to another port leads to another service.
-        string ThroughProxy(string url, bool isRedirect) =>
-            url.StartsWith($"{prefix}/", StringComparison.Ordinal) ? url
-            : url is ['/'] or ['/', not '/', ..] ? prefix + url
-            : Uri.TryCreate(url, UriKind.Absolute, out var to)
-                && (to.Authority == http.Request.Host.Value || (isRedirect && to.Host == http.Request.Host.Host))
-                ? prefix + to.PathAndQuery + to.Fragment
-                : url;
+        string ThroughProxy(string url, bool isRedirect)
+        {
+            if (url.StartsWith($"{prefix}/", StringComparison.Ordinal)) return url;
+            if (url is ['/'] or ['/', not '/', ..]) return prefix + url;
+            if (!Uri.TryCreate(url, UriKind.Absolute, out var to)) return url;
+            var host = http.Request.Host;
+            var isWithinBackend = to.Authority == host.Value || (isRedirect && to.Host == host.Host);
+            return isWithinBackend ? prefix + to.PathAndQuery + to.Fragment : url;
+        }
     }
 
     /// <summary>Streams a backend's response to the client.</summary>

@@ -60,8 +60,12 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
             using var socket = await upgrade.AcceptSocketAsync(http);
             var client = new ChannelSocket(socket, upgrade.Protocol);
             // Kubernetes signals the open connection with an empty message on the lowest channel that it writes.
-            var first = streams.HasOutput ? PodSession.Output
-                : streams.HasErrors ? PodSession.Errors : PodSession.Status;
+            var first = streams switch
+            {
+                { HasOutput: true } => PodSession.Output,
+                { HasErrors: true } => PodSession.Errors,
+                _ => PodSession.Status,
+            };
             await client.SendAsync(first, default, ending.Token);
             await SocketRelay.RunAsync(client, session, streams, ending.Token);
         }

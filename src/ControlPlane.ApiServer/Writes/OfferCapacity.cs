@@ -53,14 +53,9 @@ internal static class OfferCapacity
         var freePorts = PortsOf(offer).ToHashSet();
         foreach (var (index, pod) in pods.Index())
         {
-            var problem = !names.Add(pod.Metadata.Name) ? $"another pod is also named \"{pod.Metadata.Name}\""
-                : pod.Spec.NodeName != offer.Spec.NodeName
-                    ? $"spec.nodeName is \"{pod.Spec.NodeName}\", but the offer has \"{offer.Spec.NodeName}\"; omit it"
-                : pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.Ports)
-                    .Select(port => port.HostPort ?? 0).Distinct()
-                    .FirstOrDefault(port => port > 0 && !freePorts.Remove(port)) is > 0 and var taken
-                    ? $"host port {taken} is not offered, or another pod has it; use the offer's spec.hostPorts"
-                : RevocableProblemOf(offer, pod);
+            var problem = names.Add(pod.Metadata.Name)
+                ? PlacementProblemOf(offer, pod, freePorts) ?? RevocableProblemOf(offer, pod)
+                : $"another pod is also named \"{pod.Metadata.Name}\"";
             if (problem is not null) throw Invalid(offer, $"pods[{index}]", problem);
         }
 
@@ -74,13 +69,38 @@ internal static class OfferCapacity
         }
     }
 
-    private static string? RevocableProblemOf(Offer offer, Pod pod) =>
-        Reclaiming.IsRevocable(pod) != (offer.Spec.Revocable == true)
-            ? $"admission changed the annotation {Reclaiming.RevocableAnnotation}; make the webhook leave it as it is"
-        : offer.Spec.Revocable == true && !Reclaiming.MayBorrow(pod)
-            ? $"the offer is revocable, and the pod has {Reclaiming.BorrowAnnotation}: false or a required pod "
-                + "anti-affinity; use a regular offer"
-        : null;
+    private static string? RevocableProblemOf(Offer offer, Pod pod)
+    {
+        var isRevocable = offer.Spec.Revocable == true;
+        if (Reclaiming.IsRevocable(pod) != isRevocable)
+        {
+            return $"admission changed the annotation {Reclaiming.RevocableAnnotation}; make the webhook leave it as "
+                + "it is";
+        }
+
+        if (!isRevocable || Reclaiming.MayBorrow(pod)) return null;
+        return $"the offer is revocable, and the pod has {Reclaiming.BorrowAnnotation}: false or a required pod "
+            + "anti-affinity; use a regular offer";
+    }
+
+    /// <summary>Checks the pod's node, and removes its host ports from <paramref name="freePorts"/>.</summary>
+    private static string? PlacementProblemOf(Offer offer, Pod pod, HashSet<int> freePorts)
+    {
+        if (pod.Spec.NodeName != offer.Spec.NodeName)
+        {
+            return $"spec.nodeName is \"{pod.Spec.NodeName}\", but the offer has \"{offer.Spec.NodeName}\"; omit it";
+        }
+
+        var hostPorts = pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.Ports)
+            .Select(port => port.HostPort ?? 0).Where(port => port > 0).Distinct();
+        foreach (var port in hostPorts)
+        {
+            if (freePorts.Remove(port)) continue;
+            return $"host port {port} is not offered, or another pod has it; use the offer's spec.hostPorts";
+        }
+
+        return null;
+    }
 
     private static IEnumerable<int> PortsOf(Offer offer) => offer.Spec.HostPorts.SelectMany(range => range.Ports());
 

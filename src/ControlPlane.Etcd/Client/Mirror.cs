@@ -178,8 +178,12 @@ internal sealed class Mirror(KeyLayout layout)
     private void Verify(Revision revision, ReadOnlyMemory<byte> key, Store.Record? current)
     {
         var known = _state.View.Get(key.Span);
-        var follows = current is null ? known is not null : current.Version == 1 ? known is null : known is not null
-            && known.Version == current.Version - 1;
+        var follows = current switch
+        {
+            null => known is not null,
+            { Version: 1 } => known is null,
+            _ => known is not null && known.Version == current.Version - 1,
+        };
         if (follows) return;
         throw new EventsLostException(
             $"at revision {revision} key {Convert.ToHexString(key.Span)} (hex) is reported as " +

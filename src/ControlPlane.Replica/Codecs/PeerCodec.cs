@@ -31,17 +31,13 @@ internal static class PeerCodec
             case PeerMessage.Forward forward:
                 WriteHeader(ref writer, 20, message, 3);
                 writer.Write(forward.Incarnation);
-                Pack.WriteList(
-                    ref writer, forward.Sequences,
-                    static (ref MessagePackWriter w, ulong sequence) => w.Write(sequence));
+                Pack.WriteList(ref writer, forward.Sequences, WriteSequence);
                 writer.Write(forward.Payload.Span);
                 break;
             case PeerMessage.ForwardRejected rejected:
                 WriteHeader(ref writer, 21, message, 2);
                 writer.Write(rejected.Incarnation);
-                Pack.WriteList(
-                    ref writer, rejected.Sequences,
-                    static (ref MessagePackWriter w, ulong sequence) => w.Write(sequence));
+                Pack.WriteList(ref writer, rejected.Sequences, WriteSequence);
                 break;
             case PeerMessage.ReadIndexRequest request:
                 WriteHeader(ref writer, 22, message, 2);
@@ -93,6 +89,8 @@ internal static class PeerCodec
                 throw new ArgumentOutOfRangeException(nameof(message), message, null);
         }
     }
+
+    private static void WriteSequence(ref MessagePackWriter writer, ulong sequence) => writer.Write(sequence);
 
     private static void WriteConsensus(ref MessagePackWriter writer, Message message)
     {

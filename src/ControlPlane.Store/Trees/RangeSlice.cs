@@ -37,7 +37,11 @@ public sealed class RangeSlice
                 continue;
             }
 
-            var order = left is null ? 1 : right is null ? -1 : KeyOf(left).SequenceCompareTo(KeyOf(right));
+            int order;
+            if (left is null) order = 1;
+            else if (right is null) order = -1;
+            else order = KeyOf(left).SequenceCompareTo(KeyOf(right));
+
             var leftCount = order > 0 ? 0 : CountOf(left);
             var rightCount = order < 0 ? 0 : CountOf(right);
             if (leftCount + rightCount > 0) Expand(leftCount >= rightCount ? before : after);

@@ -15,11 +15,15 @@ internal sealed class AdmissionPolicyBindingRules() : KindRules(hasGeneration: t
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
-        var reference = document.Object("spec", "paramRef");
-        var shown = reference is null ? "<unset>"
-            : reference.Text("name") is not { Length: > 0 } name ? Cell.Selector(reference["selector"])
-            : $"{(reference.Text("namespace") is { Length: > 0 } space ? space : "*")}/{name}";
+        var shown = Describe(document.Object("spec", "paramRef"));
         return [Cell.Name(document), document.Text("spec", "policyName"), shown, Cell.Age(document, now)];
+
+        static string Describe(JsonObject? reference)
+        {
+            if (reference is null) return "<unset>";
+            if (reference.Text("name") is not { Length: > 0 } name) return Cell.Selector(reference["selector"]);
+            return reference.Text("namespace") is { Length: > 0 } space ? $"{space}/{name}" : $"*/{name}";
+        }
     }
 
     internal override void Check(ObjectCheck document)

@@ -59,10 +59,10 @@ internal static class WebhookClientValidation
         }
 
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url)) return $"url must be a valid URL; {Format}";
-        return url.UserInfo.Length > 0 ? "user information is not permitted in the URL"
-            : text.Contains('#') ? "fragments are not permitted in the URL"
-            : text.Contains('?') ? "query parameters are not permitted in the URL"
-            : null;
+        if (url.UserInfo.Length > 0) return "user information is not permitted in the URL";
+        if (text.Contains('#')) return "fragments are not permitted in the URL";
+        if (text.Contains('?')) return "query parameters are not permitted in the URL";
+        return null;
     }
 
     private static string? PathProblem(string path)

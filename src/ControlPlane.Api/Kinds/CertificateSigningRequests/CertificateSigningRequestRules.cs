@@ -98,7 +98,9 @@ internal sealed class CertificateSigningRequestRules() : KindRules(hasStatus: tr
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
-        var state = Has(document, "Denied") ? "Denied" : Has(document, "Approved") ? "Approved" : "Pending";
+        var state = "Pending";
+        if (Has(document, "Denied")) state = "Denied";
+        else if (Has(document, "Approved")) state = "Approved";
         if (Has(document, "Failed")) state += ",Failed";
         if (document.Text("status", "certificate").Length > 0) state += ",Issued";
         var duration = document.Number("spec", "expirationSeconds") is { } seconds

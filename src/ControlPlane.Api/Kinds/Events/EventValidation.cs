@@ -15,9 +15,8 @@ internal static class EventValidation
         var own = @event.Text("metadata", "namespace");
         var about = subject.Text("namespace");
         // Events about cluster-scoped objects are stored in "default".
-        var matches = @event.Has("eventTime")
-            ? about.Length > 0 || own is "default" or "kube-system"
-            : about.Length > 0 ? about == own : own is "" or "default";
+        var matchesLegacy = about.Length > 0 ? about == own : own is "" or "default";
+        var matches = @event.Has("eventTime") ? about.Length > 0 || own is "default" or "kube-system" : matchesLegacy;
         if (!matches) subject.Invalid("namespace", about, "does not match event.namespace");
         if (!@event.Has("eventTime")) return;
         @event.RequireSyntax(isStrict ? "reportingController" : "reportingComponent", ObjectNames.QualifiedNameProblem);

@@ -34,9 +34,13 @@ internal sealed class FrameworkRules() : KindRules(hasStatus: true, hasGeneratio
 
         foreach (var (name, _) in spec.Value.Object("resources") ?? [])
         {
-            var problem = name == Pod.GpuPartResource ? "offers contain only whole GPUs; use nvidia.com/gpu"
-                : name.Contains('/') && spec.Amount("resources", name)?.MilliValue % 1000 > 0 ? "must be an integer"
-                : ValueSyntax.ContainerResourceName(name);
+            var isFractional = name.Contains('/') && spec.Amount("resources", name)?.MilliValue % 1000 > 0;
+            var problem = name switch
+            {
+                Pod.GpuPartResource => "offers contain only whole GPUs; use nvidia.com/gpu",
+                _ when isFractional => "must be an integer",
+                _ => ValueSyntax.ContainerResourceName(name),
+            };
             if (problem is not null) spec.Invalid(("resources", name), problem);
         }
     }

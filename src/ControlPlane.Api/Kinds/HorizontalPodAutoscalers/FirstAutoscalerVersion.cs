@@ -160,8 +160,8 @@ public static class FirstAutoscalerVersion
             else if (!toV1 && source["target"] is { } target) result["describedObject"] = target.DeepClone();
             if (!toV1 && values == "target" && result.Object("target") is { } goal)
             {
-                goal["type"] = goal.Has("averageUtilization") ? "Utilization"
-                    : goal.Has("averageValue") ? "AverageValue" : "Value";
+                if (goal.Has("averageUtilization")) goal["type"] = "Utilization";
+                else goal["type"] = goal.Has("averageValue") ? "AverageValue" : "Value";
             }
 
             converted[name] = result;

@@ -55,8 +55,11 @@ public sealed record AcmeSettings(string Directory, string? Email, string? Autho
         Check(BudgetAnnotation, text => ParseBudget(text) is not null, $"must be a number from 1 to {OrdersPerDayMax}");
 
         void Check(string key, Func<string, bool> isValid, string remedy) => ingressClass.Annotation(key, text =>
-            ingressClass.Text("metadata", "name") != BuiltInIngress.ClassName
-                ? $"must be set on the IngressClass {BuiltInIngress.ClassName}" : isValid(text) ? null : remedy);
+        {
+            var isBuiltIn = ingressClass.Text("metadata", "name") == BuiltInIngress.ClassName;
+            if (!isBuiltIn) return $"must be set on the IngressClass {BuiltInIngress.ClassName}";
+            return isValid(text) ? null : remedy;
+        });
     }
 
     private static int? ParseBudget(string? text) =>

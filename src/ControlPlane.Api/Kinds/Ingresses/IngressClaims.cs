@@ -47,8 +47,11 @@ public sealed class IngressClaims
         // The sorts are stable, so age decides among equals.
         foreach (var ofNamespace in served.GroupBy(ingress => ingress.Metadata.Namespace))
         {
-            ApplyBudget(ofNamespace.OrderBy(
-                one => WasServing(one, SizeClaimOf(one)) ? 0 : WasServing(one, UidClaimOf(one)) ? 1 : 2));
+            ApplyBudget(ofNamespace.OrderBy(one =>
+            {
+                if (WasServing(one, SizeClaimOf(one))) return 0;
+                return WasServing(one, UidClaimOf(one)) ? 1 : 2;
+            }));
         }
 
         Admitted = [.. served.Where(ingress => !IsOverBudget(ingress))];

@@ -62,9 +62,12 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
 
     internal override void Check(ObjectCheck document)
     {
-        ListAnnotation.Validate(document, Namespace.IngressDomainsAnnotation, domain => domain == "*" ? null
-            : domain.StartsWith('*') ? "a domain includes its subdomains, so omit the wildcard"
-            : ObjectNames.Dns1123SubdomainProblem(domain));
+        ListAnnotation.Validate(document, Namespace.IngressDomainsAnnotation, domain => domain switch
+        {
+            "*" => null,
+            ['*', ..] => "a domain includes its subdomains, so omit the wildcard",
+            _ => ObjectNames.Dns1123SubdomainProblem(domain),
+        });
         document.Child("spec")?.Syntax("finalizers", ObjectNames.QualifiedNameProblem);
     }
 

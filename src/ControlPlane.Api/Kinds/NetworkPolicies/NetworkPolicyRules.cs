@@ -57,10 +57,13 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
         port.Port("port");
         if (port.Number("endPort") is not { } end) return;
         port.Port("endPort");
-        var problem = port.Number("port") is { } first
-            ? end < first ? "must be greater than or equal to `port`" : null
-            : port.Has("port") ? "may not be specified when `port` is non-numeric"
-            : "may not be specified when `port` is not specified";
+        var problem = port.Number("port") switch
+        {
+            { } first when end < first => "must be greater than or equal to `port`",
+            not null => null,
+            null when port.Has("port") => "may not be specified when `port` is non-numeric",
+            null => "may not be specified when `port` is not specified",
+        };
         if (problem is not null) port.Invalid("endPort", problem);
     }
 
@@ -80,8 +83,10 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
         if (!block.Require("cidr")) return;
         block.Syntax("cidr", ValueSyntax.Cidr);
         var isRange = NetworkRange.TryParse(block.Text("cidr"), out var range);
-        block.Syntax("except", text => !NetworkRange.TryParse(text, out var part) ? ValueSyntax.Cidr(text)
-            : isRange && !range.StrictlyContains(part) ? "must be a strict subset of `cidr`"
-            : null);
+        block.Syntax("except", text =>
+        {
+            if (!NetworkRange.TryParse(text, out var part)) return ValueSyntax.Cidr(text);
+            return isRange && !range.StrictlyContains(part) ? "must be a strict subset of `cidr`" : null;
+        });
     }
 }

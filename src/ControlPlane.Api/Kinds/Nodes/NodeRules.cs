@@ -16,9 +16,11 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
 
     public override ImmutableArray<string> SelectableFields => ["spec.unschedulable"];
 
-    public override string SelectableField(JsonObject document, string path) =>
-        path == "spec.unschedulable" ? document.Flag("spec", "unschedulable") == true ? "true" : "false"
-            : base.SelectableField(document, path);
+    public override string SelectableField(JsonObject document, string path)
+    {
+        if (path != "spec.unschedulable") return base.SelectableField(document, path);
+        return document.Flag("spec", "unschedulable") == true ? "true" : "false";
+    }
 
     public override void Default(JsonObject document)
     {
@@ -162,7 +164,12 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
     {
         var ready = document.Items("status", "conditions")
             .FirstOrDefault(condition => condition.Text("type") == "Ready");
-        var status = ready is null ? "Unknown" : ready.Text("status") == "True" ? "Ready" : "NotReady";
+        var status = ready?.Text("status") switch
+        {
+            null => "Unknown",
+            "True" => "Ready",
+            _ => "NotReady",
+        };
         return document.Flag("spec", "unschedulable") == true ? status + ",SchedulingDisabled" : status;
     }
 

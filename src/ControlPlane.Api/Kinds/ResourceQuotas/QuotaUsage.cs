@@ -49,10 +49,11 @@ public static class QuotaUsage
     /// Returns the qualified resource that a name counts, such as <c>jobs.batch</c>, or null if the name is not a plain
     /// object count.
     /// </summary>
-    public static string? KindOf(string name) =>
-        name.StartsWith(CountPrefix, StringComparison.Ordinal) ? name[CountPrefix.Length..]
-            : PlainCounts.Contains(name) ? name
-            : null;
+    public static string? KindOf(string name)
+    {
+        if (name.StartsWith(CountPrefix, StringComparison.Ordinal)) return name[CountPrefix.Length..];
+        return PlainCounts.Contains(name) ? name : null;
+    }
 
     /// <summary>Returns an object's usage of one quota.</summary>
     /// <param name="document">The object, or null if it does not exist.</param>

@@ -49,11 +49,14 @@ internal sealed class PodSizeAdmission : AdmissionPlugin
             throw ApiErrors.Invalid(request.Resource.Kind, request.Name, errors);
         }
 
-        (string Path, int Count) LargestOf(JsonObject? document, Limit limit) => document is null ? default
-            : request.Resource == Pod.Resource ? ("spec", limit.CountOf(document.Object("spec")))
-            : WorkloadTemplates.Of(document, request.Resource)
+        (string Path, int Count) LargestOf(JsonObject? document, Limit limit)
+        {
+            if (document is null) return default;
+            if (request.Resource == Pod.Resource) return ("spec", limit.CountOf(document.Object("spec")));
+            return WorkloadTemplates.Of(document, request.Resource)
                 .Select(one => (Path: $"{one.Path}.spec", Count: limit.CountOf(one.Pod.Object("spec"))))
                 .DefaultIfEmpty().MaxBy(one => one.Count);
+        }
     }
 
     // Runs for every new pod, so it uses indexes: the enumerators would allocate.
