@@ -53,7 +53,7 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
         if (request.View.Find(PersistentVolume.Resource, null, before) is not { } source
             || request.View.Find(PersistentVolume.Resource, null, after) is not { } copy
             || AnnotationOf(StoredObjects.ToDocument(source), LocalVolumeAnnotations.ReplacedBy) != after
-            || StoredObjects.ToDocument(copy).Text("status", "phase") == "Released"
+            || StoredObjects.ToDocument(copy).Text("status", "phase") == VolumePhase.Released
             || StoredObjects.ToDocument(copy).Text("spec", "claimRef", "uid")
                 != request.OldObject.Text("metadata", "uid"))
         {

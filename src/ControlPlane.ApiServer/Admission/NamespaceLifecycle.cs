@@ -22,7 +22,8 @@ internal sealed class NamespaceLifecycle : AdmissionPlugin
         var stored = record.Value.Span;
         if (stored.IndexOf("\"deletionTimestamp\""u8) < 0 && stored.IndexOf("\"Terminating\""u8) < 0) return;
         var document = StoredObjects.ToDocument(record);
-        if (document.Metadata()["deletionTimestamp"] is null && document.Text("status", "phase") != "Terminating")
+        if (document.Metadata()["deletionTimestamp"] is null
+            && document.Text("status", "phase") != NamespacePhase.Terminating)
         {
             return;
         }

@@ -37,7 +37,7 @@ internal static class LegacyNodes
         {
             if (StoredPods.NodeName(pod.Value.Span) != name) continue;
             if (presented.Contains(MetadataReader.Uid(pod.Value.Span))) return true;
-            runsPods |= StoredObjects.ToDocument(pod).Text("status", "phase") == "Running";
+            runsPods |= StoredObjects.ToDocument(pod).Text("status", "phase") == PodPhase.Running;
         }
 
         return !runsPods;

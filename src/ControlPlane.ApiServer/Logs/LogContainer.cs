@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.ApiServer.Administration;
 
 namespace ControlPlane.ApiServer.Logs;
@@ -60,7 +61,7 @@ internal static class LogContainer
         }
 
         // A terminated pod without container statuses can still have a log, so let the agent decide.
-        if (pod.Object("status").Text("phase") is "Succeeded" or "Failed") return;
+        if (pod.Object("status").Text("phase") is PodPhase.Succeeded or PodPhase.Failed) return;
         var reason = state.Object("waiting").Text("reason") is { Length: > 0 } given ? given : "ContainerCreating";
         if (reason is "ErrImagePull" or "ImagePullBackOff") reason = "trying and failing to pull image";
         throw ApiErrors.BadRequest($"container \"{container}\" in pod \"{podName}\" is waiting to start: {reason}")

@@ -72,7 +72,7 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
         // Evicting a terminated, pending or terminating pod is not a disruption.
         if (pod.Metadata()["deletionTimestamp"] is not null) return true;
         var phase = pod.Object("status").Text("phase");
-        if (phase is "Succeeded" or "Failed" or "Pending" or "") return true;
+        if (phase is PodPhase.Succeeded or PodPhase.Failed or PodPhase.Pending or "") return true;
         if (NeedsReplacementFirst(view, StoredObjects.ToObject(Pod.Resource, record).As<Pod>()))
         {
             IsPostponed = true;

@@ -29,7 +29,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
         base.PrepareForCreate(document, context);
         // Default again, because a generated name is not known earlier.
         Default(document);
-        document["status"] = new JsonObject { ["phase"] = "Active" };
+        document["status"] = new JsonObject { ["phase"] = NamespacePhase.Active };
         var spec = document.ObjectOrNew("spec");
         var finalizers = spec["finalizers"] as JsonArray ?? [];
         spec["finalizers"] = finalizers;
@@ -55,7 +55,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
     }
 
     public override void MarkDeleted(JsonObject document, long graceSeconds) =>
-        document.ObjectOrNew("status")["phase"] = "Terminating";
+        document.ObjectOrNew("status")["phase"] = NamespacePhase.Terminating;
 
     // Deletion is blocked until the namespace is empty.
     public override bool IsHeld(JsonObject document) => document.Texts("spec", "finalizers").Count > 0;
@@ -73,7 +73,8 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
 
     internal override void CheckStatus(ObjectCheck document)
     {
-        var expected = document.Value.At("metadata", "deletionTimestamp") is null ? "Active" : "Terminating";
+        var isDeleted = document.Value.At("metadata", "deletionTimestamp") is not null;
+        var expected = isDeleted ? NamespacePhase.Terminating : NamespacePhase.Active;
         if (document.Value.TextOrNull("status", "phase") is not { } phase || phase == expected) return;
         document.ChildOrEmpty("status").Invalid("phase",
             $"must be '{expected}', which follows from `deletionTimestamp`");

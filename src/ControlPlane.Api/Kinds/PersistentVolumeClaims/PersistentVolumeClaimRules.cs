@@ -39,7 +39,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         if (isNew)
         {
             // Mutating webhooks see both.
-            document.ObjectOrNew("status").DefaultText("phase", "Pending");
+            document.ObjectOrNew("status").DefaultText("phase", ClaimPhase.Pending);
             VolumeChecks.AddFinalizer(document, PersistentVolumeClaim.ProtectionFinalizer);
             if (!spec.Has("storageClassName") && StorageClassRules.DefaultOne.FindName(others) is { } chosen)
             {
@@ -55,7 +55,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         base.PrepareForCreate(document, context);
-        document["status"] = new JsonObject { ["phase"] = "Pending" };
+        document["status"] = new JsonObject { ["phase"] = ClaimPhase.Pending };
         VolumeChecks.AddFinalizer(document, PersistentVolumeClaim.ProtectionFinalizer);
     }
 
@@ -78,7 +78,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             if (!before.Has(field) || (field == "volumeName" && before.Text(field) == "")) after.Restore(field, before);
         }
 
-        if (existing.Text("status", "phase") == "Bound")
+        if (existing.Text("status", "phase") == ClaimPhase.Bound)
         {
             after.Restore("resources", before);
             after.Restore("volumeAttributesClassName", before);

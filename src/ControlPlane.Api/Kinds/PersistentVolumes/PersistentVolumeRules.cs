@@ -33,7 +33,11 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         base.PrepareForCreate(document, context);
-        document["status"] = new JsonObject { ["phase"] = "Pending", [PhaseTime] = Timestamps.Format(context.Now) };
+        document["status"] = new JsonObject
+        {
+            ["phase"] = VolumePhase.Pending,
+            [PhaseTime] = Timestamps.Format(context.Now),
+        };
         VolumeChecks.AddFinalizer(document, PersistentVolume.ProtectionFinalizer);
     }
 

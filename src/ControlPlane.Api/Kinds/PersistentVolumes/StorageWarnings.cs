@@ -36,7 +36,7 @@ internal static class StorageWarnings
             volume => volume.Text(Policy) == "Delete" && volume.CountOf("hostPath", "local", "nfs") > 0
                 && !IsProvisioned(volume)),
         About(Volume, Policy, "Delete does not remove a volume that is already released; delete the PersistentVolume",
-            volume => volume.Text(Policy) == "Delete" && volume.Parent?.Text("status", "phase") == "Released"
+            volume => volume.Text(Policy) == "Delete" && volume.Parent?.Text("status", "phase") == VolumePhase.Released
                 && volume.Parent.Text("metadata", "deletionTimestamp") == "" && !IsProvisioned(volume)),
         NoEffect("core.v1.LocalVolumeSource", "fsType", IsDirectory),
         .. DriverFields.Select(name => NoEffect("core.v1.CSIPersistentVolumeSource", name, IsDirectory, IsLocalDriver)),

@@ -168,7 +168,8 @@ public static class QuotaUsage
             .Select(container => container.Name);
     }
 
-    private static bool IsFinished(JsonObject pod) => pod.Object("status").Text("phase") is "Succeeded" or "Failed";
+    private static bool IsFinished(JsonObject pod) =>
+        pod.Object("status").Text("phase") is PodPhase.Succeeded or PodPhase.Failed;
 
     // Splits a name such as "limits.cpu".
     private static (bool IsLimit, string Resource)? AmountOf(string name)

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -35,7 +36,7 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
             claim["apiVersion"] = "v1";
             claim["kind"] = "PersistentVolumeClaim";
             claim.ObjectOrNew("spec").DefaultText("volumeMode", "Filesystem");
-            claim.ObjectOrNew("status").DefaultText("phase", "Pending");
+            claim.ObjectOrNew("status").DefaultText("phase", ClaimPhase.Pending);
         }
     }
 

@@ -25,7 +25,7 @@ internal class VolumeCopyRules() : KindRules(hasStatus: true)
     [
         Cell.Name(document),
         document.Text("spec", "claim"),
-        document.TextOrNull("status", "phase") ?? "Pending",
+        document.TextOrNull("status", "phase") ?? VolumeCopyPhase.Pending,
         ByteSize.Format(document.Number("status", "copiedBytes") ?? 0),
         Cell.Age(document, now),
         document.Text("status", "message"),

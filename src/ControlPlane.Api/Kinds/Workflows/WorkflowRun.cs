@@ -27,7 +27,8 @@ public sealed record WorkflowRun : IResource<WorkflowRun>
 
     /// <summary>Whether all steps have ended and no retry is requested.</summary>
     [JsonIgnore]
-    public bool IsFinished => Status.Attempt == Spec.Attempt && Status.Phase is "Succeeded" or "Failed";
+    public bool IsFinished =>
+        Status.Attempt == Spec.Attempt && Status.Phase is WorkflowPhase.Succeeded or WorkflowPhase.Failed;
 
     /// <summary>Whether the current attempt was asked to stop.</summary>
     [JsonIgnore]
@@ -115,5 +116,5 @@ public sealed record WorkflowStepStatus
     public string DisplayName => Index is null ? Name : $"{Name}[{Index}]";
 
     [JsonIgnore]
-    public bool HasEnded => Phase is "Succeeded" or "Failed" or "Skipped";
+    public bool HasEnded => Phase is WorkflowPhase.Succeeded or WorkflowPhase.Failed or WorkflowPhase.Skipped;
 }

@@ -34,7 +34,7 @@ internal sealed class WorkflowRunRules() : StepRules(nameLengthMax: 63)
         }
 
         if (spec.Number("attempt") != existing.Number("spec", "attempt")
-            && (existing.Text("status", "phase") != "Failed"
+            && (existing.Text("status", "phase") != WorkflowPhase.Failed
                 || spec.Number("attempt") != existing.Number("status", "attempt") + 1))
         {
             spec.Invalid("attempt", "can only be incremented by 1, once the run has failed");
@@ -43,11 +43,11 @@ internal sealed class WorkflowRunRules() : StepRules(nameLengthMax: 63)
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
-        var succeeded = document.Items("status", "steps").Count(step => step.Text("phase") == "Succeeded");
+        var succeeded = document.Items("status", "steps").Count(step => step.Text("phase") == WorkflowPhase.Succeeded);
         return
         [
             Cell.Name(document),
-            document.TextOrNull("status", "phase") ?? "Pending",
+            document.TextOrNull("status", "phase") ?? WorkflowPhase.Pending,
             $"{succeeded}/{document.Count("spec", "steps")}",
             Cell.Age(document, document.TryGetTime(out var end, "status", "completionTime") ? end : now),
             Cell.Age(document, now),

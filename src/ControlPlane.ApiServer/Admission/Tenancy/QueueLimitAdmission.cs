@@ -130,7 +130,7 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
             .Where(offer => offer.IsOpen);
         var pods = namespaces.SelectMany(name => values.All<Pod>(view, name)).Select(found => found.Object)
             .Where(
-                pod => !string.IsNullOrEmpty(pod.Spec.NodeName) && pod.Status.Phase is not ("Succeeded" or "Failed"));
+                pod => !string.IsNullOrEmpty(pod.Spec.NodeName) && !pod.IsFinished);
         return Sum(pods.SelectMany(DemandOf).Concat(offers.SelectMany(DemandOf)));
     }
 
