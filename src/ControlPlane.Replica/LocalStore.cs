@@ -45,7 +45,10 @@ public sealed class LocalStore : IReplicatedStore, IVersionedStore
     }
 
     public IReadOnlyList<MemberStatus> Members { get; } = [
-        new MemberStatus(Self, "local", "127.0.0.1:0", MemberRole.Leader, MatchIndex: null)];
+        new MemberStatus(Self, "local", "127.0.0.1:0", MemberRole.Leader, MatchIndex: null)
+        {
+            VersionLevel = VersionLevel.Current,
+        }];
 
     public ValueTask<StoreView> ReadAsync(CancellationToken cancellationToken)
     {

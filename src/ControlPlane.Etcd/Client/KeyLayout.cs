@@ -10,8 +10,9 @@ namespace ControlPlane.Etcd.Client;
 /// <remarks>
 /// Under the prefix <c>/controlplane/</c>, <c>data</c> is followed by the store key
 /// (<c>/controlplane/data/registry/pods/default/web</c>). <c>leader</c> holds the leader's name, attached to its lease.
-/// <c>servers/NAME</c> holds a server's address, attached to its lease. <c>compacted</c> holds the compaction revision
-/// in decimal. <c>pulse</c> is a marker that is written to observe watch progress.
+/// <c>servers/NAME</c> holds a server's address and <c>levels/NAME</c> its version level, both attached to its lease.
+/// <c>compacted</c> holds the compaction revision in decimal.
+/// <c>pulse</c> is a marker that is written to observe watch progress.
 /// </remarks>
 internal sealed class KeyLayout
 {
@@ -27,6 +28,7 @@ internal sealed class KeyLayout
         DataEnd = PrefixEnd(_data);
         Leader = ByteString.CopyFromUtf8(prefix + "leader");
         Servers = ByteString.CopyFromUtf8(prefix + "servers/");
+        Levels = ByteString.CopyFromUtf8(prefix + "levels/");
         Compacted = ByteString.CopyFromUtf8(prefix + "compacted");
         Pulse = ByteString.CopyFromUtf8(prefix + "pulse");
     }
@@ -44,11 +46,16 @@ internal sealed class KeyLayout
     /// <summary>The prefix of the server keys.</summary>
     public ByteString Servers { get; }
 
+    /// <summary>The prefix of the keys with the servers' version levels.</summary>
+    public ByteString Levels { get; }
+
     public ByteString Compacted { get; }
 
     public ByteString Pulse { get; }
 
     public ByteString Server(string name) => ByteString.CopyFrom([.. Servers.Span, .. Encoding.UTF8.GetBytes(name)]);
+
+    public ByteString Level(string name) => ByteString.CopyFrom([.. Levels.Span, .. Encoding.UTF8.GetBytes(name)]);
 
     /// <summary>Maps a store key to its etcd key.</summary>
     public ByteString ToEtcdKey(ReadOnlySpan<byte> key)

@@ -57,7 +57,7 @@ internal sealed class LeaderElector
                 serverList.Leader is { } leader && leader.Lease == server.Value.Lease
                     ? MemberRole.Leader
                     : MemberRole.Follower,
-                MatchIndex: null))];
+                MatchIndex: null) { VersionLevel = serverList.LevelOf(server.Key) })];
         }
     }
 
@@ -130,6 +130,12 @@ internal sealed class LeaderElector
                     && !await session.TryRenewAsync(cancellationToken))
                 {
                     return;
+                }
+
+                // The level comes first, so that a listed server always has it.
+                if (!serverList.Levels.ContainsKey(name))
+                {
+                    await session.TryClaimAsync(_layout.Level(name), $"{VersionLevel.Current}", cancellationToken);
                 }
 
                 if (!serverList.Servers.TryGetValue(name, out var entry))

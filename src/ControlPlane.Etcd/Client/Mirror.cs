@@ -206,6 +206,15 @@ internal sealed class Mirror(KeyLayout layout)
             };
         }
 
+        if (key.Span.StartsWith(layout.Levels.Span))
+        {
+            var server = Encoding.UTF8.GetString(key.Span[layout.Levels.Length..]);
+            return serverList with
+            {
+                Levels = entry is null ? serverList.Levels.Remove(server) : serverList.Levels.SetItem(server, entry),
+            };
+        }
+
         if (!key.Span.StartsWith(layout.Servers.Span)) return serverList;
         var name = Encoding.UTF8.GetString(key.Span[layout.Servers.Length..]);
         return serverList with

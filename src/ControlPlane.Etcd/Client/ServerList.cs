@@ -12,9 +12,18 @@ internal sealed record ServerList(
 {
     public static readonly ServerList Empty = new(
         null, ImmutableSortedDictionary.Create<string, ServerListEntry>(StringComparer.Ordinal), Revision.Zero);
+
+    /// <summary>The servers' version levels, by name. Servers below level 5 do not register theirs.</summary>
+    public ImmutableDictionary<string, ServerListEntry> Levels { get; init; } =
+        ImmutableDictionary<string, ServerListEntry>.Empty;
+
+    /// <summary>Returns the version level of a listed server, or null if its session has registered none.</summary>
+    public int? LevelOf(string name) =>
+        Levels.TryGetValue(name, out var entry) && entry.Lease == Servers[name].Lease
+            && int.TryParse(entry.Value, out var level) ? level : null;
 }
 
-/// <param name="Value">The leader's name, or a server's address.</param>
+/// <param name="Value">The leader's name, or a server's address or version level.</param>
 /// <param name="Created">
 /// The key's create revision. For the leader this is the term, which is unique per revision.
 /// </param>

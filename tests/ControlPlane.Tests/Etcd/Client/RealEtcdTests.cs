@@ -49,6 +49,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
         var two = await LeadershipAsync(second, leadership => leadership.IsLeader);
         Assert.True(two.Term > one.Term);
         Assert.Equal(["s2"], second.Members.Select(member => member.Name));
+        Assert.Equal(VersionLevel.Current, second.Members[0].VersionLevel);
     }
 
     [Fact]
