@@ -54,6 +54,27 @@ public sealed class OperatingTests
         Assert.Equal(2, (await group.RolesAsync("s3")).Count);
     }
 
+    [SlowFact(budgetSeconds: 120)]
+    public async Task A_release_switch_enables_its_features_except_an_opt_out()
+    {
+        using var scratch = new Scratch();
+        await using var group = await Operator.LaunchAsync(scratch, 1);
+        await group.StartAsync("s1");
+        // A cluster that was upgraded from 0.1 has no switches.
+        await group.OkAsync("s1", "delete", "configmap", "controlplane-features", "-n", "kube-system");
+        await group.OkAsync("s1", "feature", "disable", "reclaim");
+
+        var output = await group.OkAsync("s1", "feature", "enable", "0.3");
+        Assert.Contains("feature tenant-isolation enabled\n  check: ", output);
+        Assert.Contains("feature reclaim stays disabled", output);
+
+        await group.OkAsync("s1", "feature", "disable", "volume-quotas");
+        var list = await group.OkAsync("s1", "feature", "list");
+        Assert.Matches("(?m)^tenant-isolation +enabled", list);
+        Assert.All(["reclaim", "volume-quotas", "ingress", "version-level-4"],
+            name => Assert.Matches($"(?m)^{name} +disabled", list));
+    }
+
     [SlowFact(budgetSeconds: 300)]
     public async Task A_wiped_server_is_rejected_until_re_added_and_a_lost_quorum_is_recovered_by_force()
     {

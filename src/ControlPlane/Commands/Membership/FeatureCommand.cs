@@ -1,11 +1,13 @@
 using System.CommandLine;
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Patches;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Membership;
@@ -13,25 +15,40 @@ namespace ControlPlane.Commands.Membership;
 /// <summary><c>controlplane feature</c>: shows and sets the cluster's feature switches.</summary>
 internal static class FeatureCommand
 {
+    private static string FeatureNames => string.Join(", ", ClusterFeature.All.Select(feature => feature.Name));
+
+    private static string ReleaseNames => string.Join(", ", ReleaseSwitch.All.Select(one => one.Release.Name));
+
     public static Command Create(Terminal terminal) =>
         new("feature", "Manage the features that are on in new clusters, and off in upgraded ones until enabled.")
         {
             List(terminal),
-            Set(terminal, "enable", "Turn a feature on for the whole cluster.", "true"),
-            Set(terminal, "disable", "Turn a feature off for the whole cluster.", "false"),
+            Enable(terminal),
+            Disable(terminal),
         };
 
-    /// <summary>Returns the ConfigMap of switches, or null if the cluster has none.</summary>
-    public static async Task<ConfigMap?> ReadAsync(IResourceClient client, CancellationToken cancellationToken)
+    /// <summary>Prints the state of each feature, and for a pending one the reason.</summary>
+    /// <param name="servers">Null if the caller may not list them.</param>
+    internal static void Print(ConfigMap? switches, MemberListing? servers, Terminal terminal)
     {
-        try
+        List<string[]> rows = [["NAME", "STATE", "RELEASE", "DESCRIPTION"]];
+        List<string> problems = [];
+        foreach (var feature in ClusterFeature.All)
         {
-            return (await client.GetAsync(ClusterFeature.Key, cancellationToken)).As<ConfigMap>();
+            var state = feature.IsEnabledIn(switches) ? "enabled" : "disabled";
+            if (state == "enabled" && servers is not null
+                && FeatureSupport.FindProblem(servers, feature.Release) is { } problem)
+            {
+                state = "pending";
+                problems.Add($"features of {feature.Release.Name} are pending: {problem}");
+            }
+
+            rows.Add([feature.Name, state, feature.Release.Name, feature.Description]);
         }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return null;
-        }
+
+        new TablePrinter(terminal.Out).Print(rows);
+        if (servers is null) problems.Add("you may not list the servers, so some may not know an enabled feature");
+        foreach (var problem in problems.Distinct()) terminal.Error.WriteLine($"warning: {problem}");
     }
 
     private static Command List(Terminal terminal)
@@ -41,49 +58,126 @@ internal static class FeatureCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var switches = await ReadAsync(cluster.Client, cancellationToken);
-            List<string[]> rows = [["NAME", "STATE", "DESCRIPTION"]];
-            foreach (var feature in ClusterFeature.All)
+            var switches = await cluster.Client.FindAsync<ConfigMap>(ClusterFeature.Key, cancellationToken);
+            MemberListing? servers;
+            try
             {
-                rows.Add([feature.Name, feature.IsEnabledIn(switches) ? "enabled" : "disabled", feature.Description]);
+                servers = await ListServersAsync(cluster, terminal, cancellationToken);
+            }
+            catch (ApiException forbidden) when (forbidden.Status.Code == 403)
+            {
+                servers = null;
             }
 
-            new TablePrinter(terminal.Out).Print(rows);
+            Print(switches, servers, terminal);
             return ExitCode.Success;
         });
         return command;
     }
 
-    private static Command Set(Terminal terminal, string verb, string description, string value)
+    private static Command Enable(Terminal terminal)
     {
-        var names = ClusterFeature.All.Select(feature => feature.Name).ToList();
-        var argument = new Argument<string>("NAME") { Description = $"One of {string.Join(", ", names)}." };
-        var command = new CommandWithExamples(verb, description, $"controlplane feature {verb} ingress") { argument };
+        var argument = new Argument<string>("NAME")
+        {
+            Description = $"A release ({ReleaseNames}), or one of {FeatureNames}.",
+        };
+        var dryRun = new Option<bool>("--dry-run") { Description = "Print what to check, and change nothing" };
+        var command = new CommandWithExamples("enable",
+            "Turn a feature, or the features of a release, on for the whole cluster. A release leaves out its version "
+            + "level and the features that you have disabled.", """
+            controlplane feature enable 0.3 --dry-run
+            controlplane feature enable 0.3
+            controlplane feature enable ingress
+            """)
+        {
+            argument, dryRun,
+        };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var name = parsed.GetValue(argument)!;
-            if (!names.Contains(name))
-            {
-                throw new UsageException($"unknown feature \"{name}\"; use one of {string.Join(", ", names)}");
-            }
+            var isDryRun = parsed.GetValue(dryRun);
+            var feature = FindFeature(name);
+            var releaseSwitch = ReleaseSwitch.All.FirstOrDefault(one => one.Release.Name == name);
+            var release = feature?.Release ?? releaseSwitch?.Release ?? throw new UsageException(
+                $"unknown feature \"{name}\"; use a release ({ReleaseNames}), or one of {FeatureNames}");
 
             using var cluster = options.Connect(parsed, terminal);
-            var document = new JsonObject
+            var servers = await ListServersAsync(cluster, terminal, cancellationToken);
+            if (FeatureSupport.FindProblem(servers, release) is { } problem)
             {
-                ["apiVersion"] = "v1",
-                ["kind"] = "ConfigMap",
-                ["metadata"] = new JsonObject { ["name"] = ClusterFeature.Key.Name },
-                ["data"] = new JsonObject { [name] = value },
-            };
+                throw new CommandException($"cannot enable {name}: {problem}");
+            }
 
-            // An apply creates a missing ConfigMap. With one field manager per feature, it keeps the other keys.
-            await cluster.Client.PatchAsync(ClusterFeature.Key, null, PatchKind.Apply,
-                Encoding.UTF8.GetBytes(document.ToJsonString()), new($"feature-{name}") { Force = true },
-                cancellationToken);
-            terminal.Out.WriteLine($"feature {name} {verb}d");
+            if (releaseSwitch is not null)
+            {
+                await releaseSwitch.EnableAsync(cluster.Client, isDryRun, terminal.Out, cancellationToken);
+            }
+            else if (isDryRun)
+            {
+                ReleaseSwitch.PrintEnabled(feature!, isDryRun, terminal.Out);
+            }
+            else
+            {
+                await SetAsync(cluster.Client, name, "true", cancellationToken);
+                terminal.Out.WriteLine($"feature {name} enabled");
+            }
+
             return ExitCode.Success;
         });
         return command;
+    }
+
+    // Needs no check of the servers: an opt-out is most useful before the upgrade.
+    private static Command Disable(Terminal terminal)
+    {
+        var argument = new Argument<string>("NAME") { Description = $"One of {FeatureNames}." };
+        var command = new CommandWithExamples("disable",
+            "Turn a feature off for the whole cluster. Enabling its release then leaves it off.",
+            "controlplane feature disable ingress")
+        {
+            argument,
+        };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var name = parsed.GetValue(argument)!;
+            var feature = FindFeature(name)
+                ?? throw new UsageException($"unknown feature \"{name}\"; use one of {FeatureNames}");
+            using var cluster = options.Connect(parsed, terminal);
+            var switches = await SetAsync(cluster.Client, name, "false", cancellationToken);
+            terminal.Out.WriteLine(feature.IsEnabledIn(switches)
+                ? $"feature {name} stays enabled until you also disable the higher version levels, which include it"
+                : $"feature {name} disabled");
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static ClusterFeature? FindFeature(string name) =>
+        ClusterFeature.All.FirstOrDefault(feature => feature.Name == name);
+
+    private static async Task<MemberListing> ListServersAsync(
+        Cluster cluster, Terminal terminal, CancellationToken cancellationToken) =>
+        AdministrationBodies.ReadResponse<MemberListing>(
+            await MemberApi.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken));
+
+    /// <summary>Sets one switch, and returns all of them.</summary>
+    private static async Task<ConfigMap> SetAsync(
+        IResourceClient client, string name, string value, CancellationToken cancellationToken)
+    {
+        var document = new JsonObject
+        {
+            ["apiVersion"] = "v1",
+            ["kind"] = "ConfigMap",
+            ["metadata"] = new JsonObject { ["name"] = ClusterFeature.Key.Name },
+            ["data"] = new JsonObject { [name] = value },
+        };
+
+        // An apply creates a missing ConfigMap. With one field manager per feature, it keeps the other keys.
+        var query = new WriteQuery($"feature-{name}") { Force = true };
+        var stored = await client.PatchAsync(
+            ClusterFeature.Key, null, PatchKind.Apply, JsonBytes.Of(document), query, cancellationToken);
+        return stored.As<ConfigMap>();
     }
 }
