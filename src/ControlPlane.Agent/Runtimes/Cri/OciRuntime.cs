@@ -1,5 +1,4 @@
 using ControlPlane.Agent.Images.Registries;
-using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Pods;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
