@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
+using ControlPlane.Harness;
 using ControlPlane.Plugin;
 
 namespace ControlPlane.Tests.Architecture;

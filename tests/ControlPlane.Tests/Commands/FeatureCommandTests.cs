@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Tests.Architecture;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Commands;
