@@ -58,6 +58,8 @@ internal sealed class FillReport(
     {
         var granted = string.Join(
             ", ", Granted.Select(team => FormattableString.Invariant($"{team.Key} {team.Value} %")));
+        // A quoted CSV field can have line breaks.
+        granted = granted.ReplaceLineEndings(" ");
         return FormattableString.Invariant($"""
             {trace.Nodes.Count} nodes, {trace.Pods.Count} pods, {seeds.Count} seeds; policy {policy}
             measured: {trace.MeasuredResource}

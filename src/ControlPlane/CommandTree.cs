@@ -34,10 +34,10 @@ internal static class CommandTree
             Start here:
               controlplane dev --demo     # a whole cluster in one process, running a demo Job
             """);
-        var server = ServerCommand.Create();
-        var agent = AgentCommand.Create();
+        var server = ServerCommand.Create(terminal);
+        var agent = AgentCommand.Create(terminal);
         root.Add(DevCommand.Create(terminal));
-        root.Add(InitCommand.Create());
+        root.Add(InitCommand.Create(terminal));
         root.Add(server);
         root.Add(agent);
         root.Add(DeployCommand.Create(terminal));
@@ -84,7 +84,8 @@ internal static class CommandTree
     /// Parses and runs a command line. Errors become a message on standard error and an exit code. Ctrl-C cancels the
     /// command, and a second Ctrl-C exits immediately.
     /// </summary>
-    public static async Task<int> RunAsync(RootCommand root, IReadOnlyList<string> arguments, Terminal? terminal = null)
+    public static async Task<int> RunAsync(RootCommand root, IReadOnlyList<string> arguments, Terminal? terminal = null,
+        CancellationToken cancellationToken = default)
     {
         terminal ??= Terminal.OfProcess();
         arguments = arguments.Count == 0 ? ["--help"] : ArgumentNormalizer.Apply(arguments);
@@ -101,7 +102,7 @@ internal static class CommandTree
             return UsageErrors.Print(parsed, terminal);
         }
 
-        using var interruption = new CancellationTokenSource();
+        using var interruption = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var interrupt =
             PosixSignalRegistration.Create(PosixSignal.SIGINT, context => Interrupt(context, interruption));
         using var terminate =
@@ -111,8 +112,8 @@ internal static class CommandTree
             EnableDefaultExceptionHandler = false,
             // Handle signals here, because the hosting commands need the second Ctrl-C.
             ProcessTerminationTimeout = null,
-            Output = terminal.Out,
-            Error = terminal.Error,
+            Output = terminal.Out.Unescaped,
+            Error = terminal.Error.Unescaped,
         };
         try
         {
@@ -138,7 +139,7 @@ internal static class CommandTree
             or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException
             or CriticalTaskException)
         {
-            terminal.Error.WriteLine($"error: {failure.Message}");
+            terminal.Error.WriteLine(ErrorFormatter.Of(failure));
             return ExitCode.Failed;
         }
     }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -43,9 +44,7 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
         var line = IsJson
             ? ToJson(("time", time), ("level", name ?? "info"), ("component", Component), ("message", message),
                 ("error", error), ("traceId", Activity.Current?.TraceId.ToString()))
-            // Indented, so that a line break in a user's string cannot forge an entry.
-            : $"{time} {string.Join(": ", new[] { Component, name, message, error }.OfType<string>())}"
-                .ReplaceLineEndings("\n  ");
+            : ToText($"{time} {string.Join(": ", new[] { Component, name, message, error }.OfType<string>())}");
         lock (Gate) writer.WriteLine(line);
     }
 
@@ -69,6 +68,10 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
 
     public void Dispose() => writer.Flush();
 
+    // Indented, so that a line break in a user's string cannot forge an entry, and escaped for a terminal.
+    private static string ToText(string entry) =>
+        string.Join("\n  ", entry.ReplaceLineEndings("\n").Split('\n').Select(PrintableText.Escape));
+
     private static string ToJson(params ReadOnlySpan<(string Name, string? Value)> fields)
     {
         var entry = new JsonObject();
@@ -77,7 +80,7 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
             if (value is not null) entry[name] = value;
         }
 
-        return Fields.Show(entry);
+        return PrintableText.EscapeJson(Fields.Show(entry));
     }
 
     private sealed class WarningLog(ConsoleLog log) : ILogger

@@ -207,8 +207,10 @@ internal sealed class YamlWriter
     }
 
     // Surrogates are passed through, because YAML parsers accept the code points that they form.
-    private static bool IsPrintable(char c) =>
-        c is (>= ' ' and <= '~') or (>= '\u00A0' and <= '\uD7FF' and not (
-            '\u2028' or '\u2029')) or (>= '\uE000' and <= '\uFFFD' and not '\uFEFF')
-            || char.IsSurrogate(c);
+    // YAML allows bidi controls, but they would reorder the line on a terminal.
+    private static bool IsPrintable(char c) => c switch
+    {
+        (>= '\u2028' and <= '\u202E') or (>= '\u2066' and <= '\u2069') or '\uFEFF' => false,
+        _ => c is (>= ' ' and <= '~') or (>= '\u00A0' and <= '\uFFFD'),
+    };
 }

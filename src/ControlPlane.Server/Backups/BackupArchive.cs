@@ -3,7 +3,6 @@ using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Backups;
 
@@ -72,7 +71,7 @@ internal static partial class BackupArchive
             // Anyone with the public key can write a backup, so its names are not trusted.
             if (entry.EntryType != TarEntryType.RegularFile || !EntryName().IsMatch(entry.Name))
             {
-                throw new InvalidDataException($"it has the unknown entry {PrintableText.Of(entry.Name)}; "
+                throw new InvalidDataException($"it has the unknown entry {entry.Name}; "
                     + "restore it with the version that wrote it");
             }
 

@@ -138,7 +138,7 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
 
     // Without the heading and its indentation.
     private static string PlacementOf(ObjectPlan plan) =>
-        string.Join('\n', PlanFormatter.Of([plan]).TrimEnd().Split('\n').Skip(1).Select(line => line[2..]));
+        string.Join('\n', PlanFormatter.LinesOf(plan).Skip(1).Select(line => line[2..]));
 
     private void Require(AccessRequest request)
     {

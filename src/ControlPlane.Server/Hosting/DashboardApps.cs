@@ -7,6 +7,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Images;
 using ControlPlane.Client.Http;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Apps;
 using ControlPlane.Tooling.Messages;
 
@@ -49,7 +50,7 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
         var store = new AppStore(user.Client, app.Namespace, app.Name);
         try
         {
-            await new AppReleaser(store, this, userName, TextWriter.Null, TextWriter.Null, RolloutTimeout)
+            await new AppReleaser(store, this, userName, TerminalWriter.Null, TerminalWriter.Null, RolloutTimeout)
                 .RollBackAsync(number, cancellationToken);
             bool May(string verb) => user.May(new(verb, ImageTag.Resource, app.Namespace));
             if (Images is null || !May("create") || !May("update")) return;

@@ -57,7 +57,7 @@ internal static class EtcdEndpoint
     }
 
     /// <summary>Prints the etcd endpoint and the environment variables that etcdctl needs to authenticate.</summary>
-    public static void Print(Uri url, string dataDirectory, TextWriter output)
+    public static void Print(Uri url, string dataDirectory, TerminalWriter output)
     {
         var endpoint = url.GetLeftPart(UriPartial.Authority);
         output.WriteLine($"etcd: {endpoint}");

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.Tooling.Messages;
 
@@ -22,7 +23,7 @@ internal static class PluginTable
             select new[]
             {
                 plugin.Archive.Name, state.State, Durations.Age(now - state.Since),
-                $"{state.Starts}", $"{state.Objects}", $"{state.Errors}", PrintableText.Of(state.LastError),
+                $"{state.Starts}", $"{state.Objects}", $"{state.Errors}", PrintableText.Escape(state.LastError),
             }];
     }
 

@@ -1,8 +1,6 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tooling.Applying;
 
@@ -19,30 +17,31 @@ internal static class PlanFormatter
 {
     private const int NamesMax = 3;
 
-    public static string Of(IEnumerable<ObjectPlan> plans)
+    /// <summary>Returns a heading and the indented placements. The lines are not escaped.</summary>
+    public static IEnumerable<string> LinesOf(ObjectPlan plan)
     {
-        var text = new StringBuilder();
-        foreach (var plan in plans)
+        yield return $"{plan.Label}:";
+        if (plan.StayingCount > 0) yield return $"  {Count(plan.StayingCount)} already scheduled";
+        if (plan.Pods.Count == 0 && plan.StayingCount == 0) yield return "  no pods";
+        foreach (var group in plan.Pods.GroupBy(pod => (pod.NodeName, pod.Reason)))
         {
-            text.Append(plan.Label).AppendLine(":");
-            if (plan.StayingCount > 0) text.AppendLine($"  {Count(plan.StayingCount)} already scheduled");
-            if (plan.Pods.Count == 0 && plan.StayingCount == 0) text.AppendLine("  no pods");
-            foreach (var group in plan.Pods.GroupBy(pod => (pod.NodeName, pod.Reason)))
+            var names = group.Select(pod => pod.Pod.Name).ToList();
+            var listed = $"{string.Join(", ", names.Take(NamesMax))}{(names.Count > NamesMax ? ", ..." : "")}";
+            if (group.Key.NodeName is { } node)
             {
-                var names = group.Select(pod => pod.Pod.Name).ToList();
-                var listed = $"{string.Join(", ", names.Take(NamesMax))}{(names.Count > NamesMax ? ", ..." : "")}";
-                text.AppendLine(group.Key.NodeName is { } node
-                    ? $"  {Count(names.Count)} would run on {node} ({listed})"
-                    : $"  {Count(names.Count)} would be pending ({listed}):");
-                if (group.Key.NodeName is null) text.Append("    ").AppendLine(PrintableText.Of(group.Key.Reason));
-                foreach (var victim in group.SelectMany(pod => pod.Victims))
-                {
-                    text.AppendLine($"    after preempting {victim.Namespace}/{victim.Name}");
-                }
+                yield return $"  {Count(names.Count)} would run on {node} ({listed})";
+            }
+            else
+            {
+                yield return $"  {Count(names.Count)} would be pending ({listed}):";
+                yield return $"    {group.Key.Reason}";
+            }
+
+            foreach (var victim in group.SelectMany(pod => pod.Victims))
+            {
+                yield return $"    after preempting {victim.Namespace}/{victim.Name}";
             }
         }
-
-        return text.ToString();
     }
 
     public static JsonObject ToJson(IEnumerable<ObjectPlan> plans) => new()

@@ -23,7 +23,7 @@ internal sealed record ReleaseRequest(AppVersion Version, JsonObject Config, str
 /// <summary>Makes the releases of one app, one at a time (ADR 137). Failures are CommandExceptions.</summary>
 /// <param name="Timeout">For the lock, the release process and each rollout.</param>
 internal sealed record AppReleaser(
-    AppStore Store, ILogSource Logs, string User, TextWriter Out, TextWriter Error, TimeSpan Timeout)
+    AppStore Store, ILogSource Logs, string User, TerminalWriter Out, TerminalWriter Error, TimeSpan Timeout)
 {
     private const int RetainedCount = 10;
 
@@ -84,7 +84,9 @@ internal sealed record AppReleaser(
                 outcome = $"The cleanup failed too ({second.Message}); the cluster reverts this release.";
             }
 
-            throw new CommandException($"{failure.Message}\n{outcome}");
+            throw failure is CommandException known
+                ? new CommandException(known.Summary, [.. known.Details, outcome])
+                : new CommandException(failure.Message, outcome);
         }
         catch (Exception cut) when (cut is OperationCanceledException or IOException or HttpRequestException)
         {
@@ -130,7 +132,7 @@ internal sealed record AppReleaser(
             try
             {
                 if (other is null) return new(Store.Client, await Store.CreateAsync(Lease.Resource, lease, stop));
-                var holder = PrintableText.Of(other.ToDocument().Text("spec", "holderIdentity"));
+                var holder = other.ToDocument().Text("spec", "holderIdentity");
                 if (seen == 0) Error.WriteLine($"waiting for a release by {holder}");
 
                 // Times how long the Lease has been unchanged on our own clock, because the clocks of clients differ.

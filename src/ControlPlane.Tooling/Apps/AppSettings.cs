@@ -69,7 +69,7 @@ internal sealed record AppSettings(JsonObject Document)
         {
             if (!keys.Contains(key))
             {
-                throw new CommandException($"{FileName}: {prefix}{PrintableText.Of(Excerpt.Of(key, 60))} is unknown; "
+                throw new CommandException($"{FileName}: {prefix}{Excerpt.Of(key, 60)} is unknown; "
                     + $"use one of: {string.Join(", ", keys)}");
             }
 
@@ -93,6 +93,6 @@ internal sealed record AppSettings(JsonObject Document)
         }
     }
 
-    private static CommandException Invalid(string field, JsonNode? value, string expected) => new(PrintableText.Of(
-        $"{FileName}: {field} is {Excerpt.Of(Fields.Show(value), 60)}; it must be {expected}"));
+    private static CommandException Invalid(string field, JsonNode? value, string expected) =>
+        new($"{FileName}: {field} is {Excerpt.Of(Fields.Show(value), 60)}; it must be {expected}");
 }

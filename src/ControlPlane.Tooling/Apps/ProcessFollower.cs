@@ -62,8 +62,10 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
             var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, process);
             if (isDone)
             {
-                releaser.Out.WriteLine(isJob ? $"{process}: succeeded{await ReadLogAsync(worst, process, stop)}"
-                    : $"{process}: {current.As<Deployment>().Replicas} ready");
+                string[] lines = isJob
+                    ? [$"{process}: succeeded", .. await ReadLogAsync(worst, process, stop)]
+                    : [$"{process}: {current.As<Deployment>().Replicas} ready"];
+                releaser.Out.WriteLines(lines);
                 return true;
             }
 
@@ -75,13 +77,14 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
             if (failure is not null)
             {
                 var log = await ReadLogAsync(worst, process, stop);
-                throw new CommandException($"{process} failed: {PrintableText.Of(failure)}"
-                    + (log.Length == 0 ? "" : $"\nLast log lines of pod/{worst!.Metadata.Name}:{log}"));
+                if (log.Count > 0) log.Insert(0, $"Last log lines of pod/{worst!.Metadata.Name}:");
+                throw new CommandException($"{process} failed: {failure}", log);
             }
 
             if (elapsed > QuietPeriod && waiting != shown)
             {
-                releaser.Error.WriteLine($"{process}: waiting, {PrintableText.Of(shown = waiting)}");
+                shown = waiting;
+                releaser.Error.WriteLine($"{process}: waiting, {waiting}");
             }
 
             return false;
@@ -143,10 +146,10 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
         _ => "it is not ready",
     };
 
-    // Each line is indented and preceded by a line break.
-    private async Task<string> ReadLogAsync(Pod? pod, string process, CancellationToken stop)
+    // Each line is indented.
+    private async Task<List<string>> ReadLogAsync(Pod? pod, string process, CancellationToken stop)
     {
-        if (pod is null || pod.Status.Phase == PodPhase.Pending) return "";
+        if (pod is null || pod.Status.Phase == PodPhase.Pending) return [];
 
         // The cause of a crash is in the log of the run that has ended.
         var hasRestarted = StatusOf(pod, process) is { State.Running: not null, RestartCount: > 0 };
@@ -164,7 +167,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
             if (unavailable.Status.Code != 400) lines.Add($"(cannot read the log: {unavailable.Message})");
         }
 
-        return string.Concat(lines.Select(line => $"\n  {PrintableText.Of(line)}"));
+        return lines.ConvertAll(line => $"  {line}");
 
         async Task ReadAsync(bool isPrevious)
         {

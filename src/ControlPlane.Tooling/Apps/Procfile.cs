@@ -20,7 +20,7 @@ internal static partial class Procfile
             if (line.Split(':', 2, StringSplitOptions.TrimEntries) is not [var given, { Length: > 0 } command]
                 || !Name().IsMatch(given))
             {
-                throw new CommandException($"{place}: \"{PrintableText.Of(Excerpt.Of(line, 60))}\" is not NAME: "
+                throw new CommandException($"{place}: \"{Excerpt.Of(line, 60)}\" is not NAME: "
                     + "COMMAND with a name of up to 30 letters, digits, - and _, such as \"web: python3 app.py\"");
             }
 

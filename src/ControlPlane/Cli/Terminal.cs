@@ -1,15 +1,19 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
+
 namespace ControlPlane.Cli;
 
 /// <summary>
-/// A command's I/O: results go to <see cref="Out"/> and everything else to <see cref="Error"/>. Color is used only on a
-/// TTY.
+/// A command's I/O: results go to <see cref="Out"/> and everything else to <see cref="Error"/>. Both escape what they
+/// print. Color is used only on a TTY.
 /// </summary>
 internal sealed class Terminal(TextWriter @out,
     TextWriter error, TextReader @in, bool hasColor = false, bool isErrorInteractive = false, int width = 120)
 {
-    public TextWriter Out => @out;
+    public TerminalWriter Out { get; } = new(@out);
 
-    public TextWriter Error => error;
+    public TerminalWriter Error { get; } = new(error);
 
     public TextReader In => @in;
 
@@ -21,6 +25,12 @@ internal sealed class Terminal(TextWriter @out,
 
     /// <summary>The terminal's width in columns, or a default.</summary>
     public int Width => width;
+
+    /// <summary>Whether <see cref="Out"/> is a file or a pipe.</summary>
+    public bool IsOutRedirected { get; init; }
+
+    /// <summary>Opens the bytes behind <see cref="Out"/>. Null if it takes only text.</summary>
+    public Func<Stream>? OpenOutStream { private get; init; }
 
     /// <summary>Whether the command runs on Linux. Elsewhere, only the client commands work.</summary>
     public bool IsLinux { get; init; } = OperatingSystem.IsLinux();
@@ -42,11 +52,43 @@ internal sealed class Terminal(TextWriter @out,
             new StreamReader(Console.OpenStandardInput()),
             !Console.IsOutputRedirected && !isPlain,
             !Console.IsErrorRedirected && !isPlain,
-            Console.IsOutputRedirected ? 120 : Math.Max(40, Console.WindowWidth));
+            Console.IsOutputRedirected ? 120 : Math.Max(40, Console.WindowWidth))
+        {
+            IsOutRedirected = Console.IsOutputRedirected,
+            // A Windows console would read UTF-8 in its own code page.
+            OpenOutStream = isWindows && !Console.IsOutputRedirected ? null : Console.OpenStandardOutput,
+        };
     }
 
     /// <summary>Colors the text if color is enabled.</summary>
-    public string Colorize(string text, Color color) => hasColor ? $"\e[{(int)color}m{text}\e[0m" : text;
+    public PrintableText Colorize(string text, Color color)
+    {
+        if (!hasColor) return $"{text}";
+        return $"\e[{(int)color}m{text}\e[0m";
+    }
+
+    /// <summary>Prints documents without loss, separated by <c>---</c>. YAML has its own escapes.</summary>
+    public void WriteYaml(IEnumerable<JsonNode?> documents, bool sortKeys = false) => Out.Unescaped.Write(
+        string.Join("---\n", documents.Select(document => YamlDocuments.Write(document, sortKeys))));
+
+    /// <summary>Copies a container's log to standard output unchanged, as it arrives.</summary>
+    public async Task CopyLogAsync(Stream log, CancellationToken cancellationToken)
+    {
+        if (OpenOutStream is not null)
+        {
+            await using var output = OpenOutStream();
+            await log.CopyToAsync(output, cancellationToken);
+            return;
+        }
+
+        using var reader = new StreamReader(log);
+        var buffer = new char[8192];
+        while (await reader.ReadAsync(buffer, cancellationToken) is > 0 and var count)
+        {
+            Out.Unescaped.Write(buffer, 0, count);
+            Out.Flush();
+        }
+    }
 }
 
 /// <summary>Semantic colors. The text always conveys the same meaning without them.</summary>

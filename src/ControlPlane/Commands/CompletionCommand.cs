@@ -41,7 +41,7 @@ internal static class CompletionCommand
             source <(controlplane completion zsh)         # in ~/.zshrc
             controlplane completion fish | source         # in ~/.config/fish/config.fish
             """) { shell };
-        command.SetAction(parsed => terminal.Out.WriteLine(
+        command.SetAction(parsed => terminal.Out.Unescaped.WriteLine(
             parsed.GetValue(shell) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish }));
         return command;
     }

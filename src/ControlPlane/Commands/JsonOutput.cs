@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
-using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
 
@@ -15,9 +13,6 @@ internal sealed class JsonOutput
         command.Add(output._option);
         return output;
     }
-
-    public static void Print(Terminal terminal, JsonObject document) =>
-        terminal.Out.WriteLine(document.ToJsonString(new() { WriteIndented = true }));
 
     public bool IsWanted(ParseResult parsed) => parsed.GetValue(_option) is not null;
 }

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
@@ -24,7 +25,8 @@ internal static class ProgressIndicator
             var line = $"{what} {(bytes?.Invoke() is ( > 0 and var done, var total) ? BarOf(done, total) : "...")}";
             if (terminal.IsErrorInteractive)
             {
-                line = $"{line} {time.GetElapsedTime(started).TotalSeconds:F0} s ".PadRight(width);
+                var seconds = time.GetElapsedTime(started).TotalSeconds;
+                line = PrintableText.Escape($"{line} {seconds:F0} s ").PadRight(width);
                 width = Math.Min(line.Length, terminal.Width - 1);
                 terminal.Error.Write($"\r{line[..width]}");
             }

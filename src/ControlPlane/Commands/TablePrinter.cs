@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
@@ -9,7 +9,7 @@ namespace ControlPlane.Commands;
 /// Retains column widths, so that later rows align where possible.
 /// </summary>
 internal sealed class TablePrinter(
-    TextWriter output, bool isWide = false, bool hasNamespace = false, string namePrefix = "")
+    TerminalWriter output, bool isWide = false, bool hasNamespace = false, string namePrefix = "")
 {
     private readonly List<int> _widths = [];
     private List<(int Index, string Name)> _columns = [];
@@ -41,6 +41,8 @@ internal sealed class TablePrinter(
     /// <summary>Prints client-side rows.</summary>
     public void Print(IReadOnlyList<IReadOnlyList<string>> rows)
     {
+        // Escape before measuring, so that the columns align.
+        rows = [.. rows.Select(row => row.Select(PrintableText.Escape).ToList())];
         foreach (var row in rows)
         {
             for (var i = 0; i < row.Count; i++)
@@ -70,8 +72,7 @@ internal sealed class TablePrinter(
     private static string TextOf(JsonNode? cell) => cell switch
     {
         null => "<none>",
-        JsonValue value when value.GetValueKind() == JsonValueKind.String =>
-            PrintableText.Of(value.GetValue<string>()).Replace("\n", "\\n", StringComparison.Ordinal),
+        JsonValue value when value.GetValueKind() == JsonValueKind.String => value.GetValue<string>(),
         _ => cell.ToJsonString(),
     };
 }

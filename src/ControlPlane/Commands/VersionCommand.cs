@@ -33,7 +33,7 @@ internal static class VersionCommand
                     ["clientVersion"] = new JsonObject { ["gitVersion"] = $"v{Product.Version}" },
                 };
                 if (server is not null) document["serverVersion"] = server;
-                terminal.Out.WriteLine(document.ToJsonString(new() { WriteIndented = true }));
+                terminal.Out.WriteJson(document);
             }
             else
             {

@@ -1,7 +1,9 @@
+using ControlPlane.Platform;
+
 namespace ControlPlane.Commands;
 
 /// <summary>Prints each distinct server warning once, as kubectl does.</summary>
-internal sealed class WarningPrinter(TextWriter output)
+internal sealed class WarningPrinter(TerminalWriter output)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<string> _printed = [];

@@ -44,7 +44,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         {
             // 137 is SIGKILL: the pod has outlived the timeout, or its memory limit.
             var hint = code == 137 ? "; it needs a longer --timeout, or more build.memory" : "";
-            throw new CommandException($"build failed: it exited with code {code}{hint}\nNothing was rolled out.");
+            throw new CommandException($"build failed: it exited with code {code}{hint}", "Nothing was rolled out.");
         }
 
         var elapsed = TimeProvider.System.GetElapsedTime(started);

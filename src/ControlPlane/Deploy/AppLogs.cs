@@ -19,7 +19,7 @@ internal static class AppLogs
             if (only is not null && !processes.ContainsKey(only)) throw AppReports.NoProcess(only, processes.Keys);
         }
 
-        var output = TextWriter.Synchronized(app.Terminal.Out);
+        var output = app.Terminal.Out.Unescaped;
         var streams = new Dictionary<string, Task>();
         long? lines = tail;
         await Poll.UntilAsync(

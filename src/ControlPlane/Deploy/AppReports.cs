@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Apps;
 using ControlPlane.Tooling.Messages;
 
@@ -41,7 +42,7 @@ internal static class AppReports
         if (status.Count("processes") == 0) await app.Store.CurrentAsync(stop);
         if (isJson)
         {
-            JsonOutput.Print(app.Terminal, status);
+            app.Terminal.Out.WriteJson(status);
             return;
         }
 
@@ -68,9 +69,11 @@ internal static class AppReports
         }
 
         if (name is not null && values.Count == 0) throw NotSet(name);
-        if (isJson) JsonOutput.Print(app.Terminal, values);
-        else if (name is not null) app.Terminal.Out.WriteLine(values.Text(name));
-        else app.Terminal.Out.Write(string.Concat(values.Select(v => PrintableText.Of($"{v.Key}={v.Value}") + "\n")));
+        if (isJson) app.Terminal.Out.WriteJson(values);
+        else if (name is null) app.Terminal.Out.WriteLines(values.Select(pair => $"{pair.Key}={pair.Value}"));
+        // A script needs the exact value.
+        else if (app.Terminal.IsOutRedirected) app.Terminal.Out.Unescaped.WriteLine(values.Text(name));
+        else app.Terminal.Out.WriteLine(PrintableText.Quote(values.Text(name)));
     }
 
     public static CommandException NotSet(string name) => new($"{name} is not set; see `controlplane app config get`");
@@ -107,8 +110,8 @@ internal static class AppReports
     private static void Print(Terminal terminal, bool isJson, IEnumerable<JsonObject> rows, params string[] columns)
     {
         string[] header = [.. columns.Select(column => column.ToUpperInvariant())];
-        string[] CellsOf(JsonObject row) => [.. columns.Select(name => PrintableText.Of($"{row[name] ?? "<none>"}"))];
-        if (isJson) JsonOutput.Print(terminal, new() { ["items"] = new JsonArray([.. rows]) });
+        string[] CellsOf(JsonObject row) => [.. columns.Select(name => $"{row[name] ?? "<none>"}")];
+        if (isJson) terminal.Out.WriteJson(new JsonObject { ["items"] = new JsonArray([.. rows]) });
         else new TablePrinter(terminal.Out).Print([header, .. rows.Select(CellsOf)]);
     }
 }

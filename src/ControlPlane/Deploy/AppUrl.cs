@@ -37,7 +37,7 @@ internal static class AppUrl
         {
             var reason = status
                 ?? "no controller serves it; `controlplane feature enable ingress` starts the built-in one";
-            terminal.Error.WriteLine($"warning: ingress/{key.Name} has no address: {PrintableText.Of(reason)}");
+            terminal.Error.WriteLine($"warning: ingress/{key.Name} has no address: {reason}");
             terminal.Out.WriteLine(
                 $"To reach the app: kubectl port-forward -n {key.Namespace} service/{key.Name} 8000:80");
             return;

@@ -9,7 +9,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
-using ControlPlane.Client.Yaml;
 using ControlPlane.Commands;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
@@ -82,7 +81,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
                 Path.GetFullPath(parsed.GetValue(_directory)!, Environment.CurrentDirectory));
             if (!Directory.Exists(directory)) throw new UsageException($"{directory} is not a directory");
             if (parsed.GetValue(_output) != "files") await RunAsync(parsed, options, directory, stop);
-            else AppFiles.List(directory, stop).ForEach(path => terminal.Out.WriteLine(PrintableText.Of(path)));
+            else terminal.Out.WriteLines(AppFiles.List(directory, stop));
             return ExitCode.Success;
         });
         return command;
@@ -104,7 +103,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
 
         using var publisher = await ImagePushCommand.NewPublisherAsync(cluster, MirrorsOf(parsed), terminal, stop);
         var basis = await ProgressIndicator.ShowAsync(
-            terminal, $"reading {PrintableText.Of(inputs.From)}", ReadBaseAsync(publisher, inputs.From, stop));
+            terminal, $"reading {inputs.From}", ReadBaseAsync(publisher, inputs.From, stop));
         var user = settings.Document.Number("user") ?? (inputs.IsAdopted ? null : DefaultUserOf(basis, inputs.Port));
         publisher.Owner = (int)(user ?? 0);
         var layer = await PackAsync(publisher, directory, inputs, isDryRun, stop);
@@ -274,7 +273,7 @@ internal sealed partial class DeployCommand(Terminal terminal)
         if (from is null && flags.GetValueOrDefault(AnnotationOf(_from)) is { } last && (IsArchive(last)
             || (last.Split('/') is [ImageTag.RegistryHost, var owner, ..] && owner != @namespace)))
         {
-            throw new UsageException($"the last deploy used {PrintableText.Of(last)}: specify --from again");
+            throw new UsageException($"the last deploy used {last}: specify --from again");
         }
 
         return flags;
@@ -335,8 +334,8 @@ internal sealed partial class DeployCommand(Terminal terminal)
     private void Print(JsonArray objects, string? format)
     {
         var list = new JsonObject { ["apiVersion"] = "v1", ["kind"] = "List", ["items"] = objects };
-        if (format == "json") terminal.Out.WriteLine(list.ToJsonString(new() { WriteIndented = true }));
-        else terminal.Out.Write(string.Join("---\n", objects.Select(document => YamlDocuments.Write(document))));
+        if (format == "json") terminal.Out.WriteJson(list);
+        else terminal.WriteYaml(objects);
     }
 
     private static Option<string?> Flag(string name, string placeholder, string help) =>

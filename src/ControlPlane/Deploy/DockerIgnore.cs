@@ -31,7 +31,7 @@ internal sealed partial class DockerIgnore
             }
             catch (Exception invalid) when (invalid is ArgumentException or NotSupportedException)
             {
-                throw new CommandException($"{place}: \"{PrintableText.Of(Excerpt.Of(line, 60))}\" is not a valid "
+                throw new CommandException($"{place}: \"{Excerpt.Of(line, 60)}\" is not a valid "
                     + @"pattern; separate directories with /, and write \[ for a literal bracket");
             }
         }

@@ -44,9 +44,9 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
                 ProcessFollower.PollInterval / 2, startTimeout, TimeProvider.System, stop));
             if (started.Status.Phase != PodPhase.Running)
             {
-                throw new CommandException(PrintableText.Of($"pod/{key.Name} did not start: " + (
-                    ProcessFollower.FailureOf(started, container)
-                    ?? ProcessFollower.WaitingReasonOf(started, container))));
+                var cause = ProcessFollower.FailureOf(started, container)
+                    ?? ProcessFollower.WaitingReasonOf(started, container);
+                throw new CommandException($"pod/{key.Name} did not start: {cause}");
             }
 
             using var socket = await ConnectAsync(key, container, command, stop);
@@ -141,6 +141,6 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         if (status.Text("status") == "Success") return 0;
         var exit = status.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode");
         if (int.TryParse(exit.Text("message"), out var code)) return code;
-        throw new CommandException(PrintableText.Of(status.Text("message")));
+        throw new CommandException(status.Text("message"));
     }
 }

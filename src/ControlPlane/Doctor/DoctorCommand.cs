@@ -62,7 +62,7 @@ internal static class DoctorCommand
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {
-                if (json.IsWanted(parsed)) JsonOutput.Print(terminal, ToJson(subject, checks, findings));
+                if (json.IsWanted(parsed)) terminal.Out.WriteJson(ToJson(subject, checks, findings));
                 else Print(terminal, subject, checks, findings);
                 return findings.Exists(one => one.IsError) ? ExitCode.Failed : ExitCode.Success;
             }
@@ -108,7 +108,8 @@ internal static class DoctorCommand
             foreach (var (_, isError, problem, remedy) in found.Take(FindingsPerCheckMax))
             {
                 var level = terminal.Colorize(isError ? "error  " : "warning", isError ? Color.Red : Color.Yellow);
-                terminal.Out.WriteLine($"{level} {name}: {PrintableText.Of($"{problem}\n        fix: {remedy}")}");
+                terminal.Out.WriteLine($"{level} {name}: {problem}");
+                terminal.Out.WriteLine($"        fix: {remedy}");
             }
 
             if (found.Count - FindingsPerCheckMax is > 0 and var more) terminal.Out.WriteLine($"        … {more} more");

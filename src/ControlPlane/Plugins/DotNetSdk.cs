@@ -27,8 +27,9 @@ internal static class DotNetSdk
             var output = await process.StandardOutput.ReadToEndAsync(cancellationToken);
             await process.WaitForExitAsync(cancellationToken);
             cancellationToken.ThrowIfCancellationRequested();
-            return process.ExitCode == 0 ? output
-                : throw new CommandException($"{failure}:\n{output.Trim()}\n{(await errors).Trim()}".TrimEnd());
+            if (process.ExitCode == 0) return output;
+            var report = $"{output.Trim()}\n{(await errors).Trim()}".TrimEnd();
+            throw new CommandException($"{failure}:", report.ReplaceLineEndings("\n").Split('\n'));
         }
         catch (Win32Exception)
         {

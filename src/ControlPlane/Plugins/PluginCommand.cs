@@ -151,9 +151,9 @@ internal static class PluginCommand
                     : $"{name} added as revision {revision.Number}; check its status with: controlplane plugin list");
                 if (earlier?.Variables.Keys.Except(environment.Keys).ToList() is [_, ..] dropped)
                 {
-                    terminal.Error.WriteLine(PrintableText.Of($"warning: it runs without {string.Join(", ", dropped)}, "
+                    terminal.Error.WriteLine($"warning: it runs without {string.Join(", ", dropped)}, "
                         + $"which revision {earlier.Number} had; add it again with --env for each that it needs, or "
-                        + $"undo this with: controlplane plugin rollback {name}"));
+                        + $"undo this with: controlplane plugin rollback {name}");
                 }
 
                 if (await PluginObjects.AllowViewingAsync(cluster.Client, name, declaration, cancellationToken)
@@ -250,7 +250,7 @@ internal static class PluginCommand
             using var cluster = options.Connect(parsed, terminal);
             if (json.IsWanted(parsed))
             {
-                JsonOutput.Print(terminal, await PluginTable.ReadJsonAsync(cluster.Client, cancellationToken));
+                terminal.Out.WriteJson(await PluginTable.ReadJsonAsync(cluster.Client, cancellationToken));
                 return ExitCode.Success;
             }
 
@@ -298,7 +298,7 @@ internal static class PluginCommand
         foreach (var (item, finalizer) in held.Take(ShownMax))
         {
             var place = item.Namespace is null ? "" : $" -n {item.Namespace}";
-            terminal.Error.WriteLine(PrintableText.Of($"  {ObjectLabel.Of(item)}{place} ({finalizer})"));
+            terminal.Error.WriteLine($"  {ObjectLabel.Of(item)}{place} ({finalizer})");
         }
 
         if (held.Count > ShownMax) terminal.Error.WriteLine($"  and {held.Count - ShownMax} more");

@@ -1,6 +1,7 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.Tooling.Messages;
 
@@ -10,7 +11,7 @@ namespace ControlPlane.Plugins;
 internal static class PluginDescription
 {
     /// <param name="state">Null if no leader has started the current revision yet.</param>
-    public static void Print(TextWriter output, PluginArchive archive, PluginState? state, DateTimeOffset now)
+    public static void Print(TerminalWriter output, PluginArchive archive, PluginState? state, DateTimeOffset now)
     {
         var current = archive.Current;
         Field("Name", archive.Name);
@@ -23,7 +24,7 @@ internal static class PluginDescription
             Field("Objects", $"{state.Objects}");
             Field("Errors", $"{state.Errors}");
             Field("Last error", state.LastError);
-            Field("Set aside", string.Join('\n', state.SetAside));
+            Field("Set aside", [.. state.SetAside]);
         }
 
         foreach (var list in (string[])["Defines", "Reconciles", "Owns", "Watches", "Defaults", "Validates"])
@@ -43,21 +44,24 @@ internal static class PluginDescription
             [
                 revision.Number == current.Number ? $"{revision.Number} (current)" : $"{revision.Number}",
                 revision.Version,
-                revision.Declaration is null ? "by an earlier release" : PrintableText.Of(revision.Added),
+                revision.Declaration is null ? "by an earlier release" : revision.Added,
             ]),
         ]);
 
-        void Field(string name, string value)
+        void Field(string name, params string[] values)
         {
-            if (value.Length == 0) return;
             const int Width = 16;
-            var indented = PrintableText.Of(value).Replace("\n", "\n".PadRight(Width + 1), StringComparison.Ordinal);
-            output.WriteLine($"{name}:".PadRight(Width) + indented);
+            var heading = $"{name}:";
+            foreach (var value in values.Where(value => value.Length > 0))
+            {
+                output.WriteLine($"{heading,-Width}{PrintableText.Quote(value, Width)}");
+                heading = "";
+            }
         }
     }
 
     /// <param name="declaration">Null for a revision that an earlier release added.</param>
-    public static void PrintRights(TextWriter output, string plugin, PluginDeclaration? declaration)
+    public static void PrintRights(TerminalWriter output, string plugin, PluginDeclaration? declaration)
     {
         if (declaration is null)
         {
@@ -73,16 +77,16 @@ internal static class PluginDescription
             .. declaration.RulesFor(plugin).GroupBy(rule => (rule.Group, Name: rule.Resource.Split('/')[0]))
                 .SelectMany(resource => resource.Select(rule => (string[])
                 [
-                    PrintableText.Of($"  {$"{resource.Key.Name}.{rule.Group}".TrimEnd('.')}"
-                        + rule.Resource[resource.Key.Name.Length..]),
-                    PrintableText.Of(string.Join(", ", rule.Verbs)
-                        + (rule.Names.IsEmpty ? "" : $" (only {string.Join(", ", rule.Names)})")),
+                    $"  {$"{resource.Key.Name}.{rule.Group}".TrimEnd('.')}"
+                        + rule.Resource[resource.Key.Name.Length..],
+                    string.Join(", ", rule.Verbs)
+                        + (rule.Names.IsEmpty ? "" : $" (only {string.Join(", ", rule.Names)})"),
                 ])),
         ]);
         if (declaration.NamesIn("validates").ToList() is [_, ..] admitted)
         {
-            output.WriteLine(PrintableText.Of(
-                $"It admits {string.Join(", ", admitted)}. While it is down, they cannot be created or changed."));
+            output.WriteLine(
+                $"It admits {string.Join(", ", admitted)}. While it is down, they cannot be created or changed.");
         }
     }
 }

@@ -35,11 +35,8 @@ internal static class PluginLogsCommand
                 Secret.Resource, PluginLogSegment.QueryFor(archive.Name), cancellationToken);
             var segments = PluginLogSegment.In(found.Items);
             var lines = string.Concat(segments.Select(segment => segment.Text)).Split('\n')[..^1];
-            foreach (var line in lines.TakeLast(parsed.GetValue(tail) ?? lines.Length))
-            {
-                terminal.Out.WriteLine(PrintableText.Of(line));
-            }
-
+            // Escaped, unlike a container's log: a plug-in's errors quote the objects of every namespace.
+            terminal.Out.WriteLines(lines.TakeLast(parsed.GetValue(tail) ?? lines.Length));
             terminal.Out.Flush();
             if (parsed.GetValue(follow))
             {
@@ -82,7 +79,7 @@ internal static class PluginLogsCommand
         {
             var skipped = segment.Sequence == printed?.Sequence ? printed.Text.Length : 0;
             if (segment.Sequence < printed?.Sequence || segment.Text.Length <= skipped) return;
-            terminal.Out.Write(PrintableText.Of(segment.Text[skipped..]));
+            terminal.Out.WriteLines(segment.Text[skipped..].Split('\n')[..^1]);
             terminal.Out.Flush();
             printed = segment;
         }

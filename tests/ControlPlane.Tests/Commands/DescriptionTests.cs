@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Commands.Objects;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;
 
@@ -61,15 +62,15 @@ public sealed class DescriptionTests
               Normal   SuccessfulCreate   10s (x3)   job-controller   Created pod: pi-x
               Normal   Completed          1s         job-controller   Job completed
 
-            """.ReplaceLineEndings("\n"), Description.Of(document, "complete: 1 done", events, Now));
+            """.ReplaceLineEndings("\n"), Describe(document, ["complete: 1 done"], events));
     }
 
     [Fact]
     public void A_secret_shows_sizes_but_not_values()
     {
-        var text = Description.Of(
+        var text = Describe(
             (JsonObject)JsonNode.Parse(
-                """{"kind":"Secret","metadata":{"name":"s"},"data":{"password":"aHVudGVyMg=="}}""")!, null, [], Now);
+                """{"kind":"Secret","metadata":{"name":"s"},"data":{"password":"aHVudGVyMg=="}}""")!, [], []);
         Assert.Contains("7 bytes", text, StringComparison.Ordinal);
         Assert.DoesNotContain("aHVudGVyMg", text, StringComparison.Ordinal);
     }
@@ -77,11 +78,24 @@ public sealed class DescriptionTests
     [Fact]
     public void Terminal_escape_sequences_are_neutralized()
     {
-        var text = Description.Of(
+        var text = Describe(
             (JsonObject)JsonNode.Parse(
                 """{"kind":"Pod","metadata":{"name":"p"},"status":{"message":"\u001b]0;owned\u0007 \u009b2J"}}""")!,
-            null, [], Now);
+            [], []);
         Assert.Contains(@"^[]0;owned^G \x9b2J", text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_later_lines_of_a_value_are_marked_as_quoted()
+    {
+        var document = (JsonObject)JsonNode.Parse(
+            """{"metadata":{"name":"c","annotations":{"a":"one\nb: two\n","c":"three"}}}""")!;
+        Assert.StartsWith("""
+            Name:                   c
+            Annotations:            a: one
+                                  | b: two
+                                    c: three
+            """, Describe(document, [], []));
     }
 
     [Theory]
@@ -91,4 +105,11 @@ public sealed class DescriptionTests
     [InlineData("batch.kubernetes.io/job-name", "batch.kubernetes.io/job-name")]
     [InlineData("README", "README")]
     public void Field_names_become_titles(string field, string title) => Assert.Equal(title, Description.Title(field));
+
+    private static string Describe(JsonObject document, string[] state, IReadOnlyList<Event> events)
+    {
+        var output = new StringWriter { NewLine = "\n" };
+        Description.Print(new TerminalWriter(output), document, state, events, Now);
+        return output.ToString();
+    }
 }

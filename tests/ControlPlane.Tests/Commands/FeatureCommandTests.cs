@@ -6,6 +6,7 @@ using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Commands;
@@ -128,7 +129,8 @@ public sealed class FeatureCommandTests
     {
         var output = new StringWriter();
         var releaseSwitch = ReleaseSwitch.All.Single(one => one.Release == ProductRelease.V03);
-        await releaseSwitch.EnableAsync(api, isDryRun, output, TestContext.Current.CancellationToken);
+        await releaseSwitch.EnableAsync(
+            api, isDryRun, new TerminalWriter(output), TestContext.Current.CancellationToken);
         return output.ToString();
     }
 }

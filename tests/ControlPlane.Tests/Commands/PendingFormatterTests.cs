@@ -40,14 +40,13 @@ public sealed class PendingFormatterTests
               It uses the scheduler "mine", which is not part of this server.
             new has been pending for 1s:
               The scheduler has not processed it yet.
-
-            """, PendingFormatter.Of(pods, hasNamespace: false, Now), ignoreLineEndingDifferences: true);
+            """.ReplaceLineEndings("\n").Split('\n'), PendingFormatter.Of(pods, hasNamespace: false, Now));
     }
 
     [Fact]
     public void Pods_from_several_namespaces_are_prefixed_with_their_namespace()
     {
-        Assert.StartsWith("ns/a has", PendingFormatter.Of([PodOf("a")], hasNamespace: true, Now));
+        Assert.StartsWith("ns/a has", PendingFormatter.Of([PodOf("a")], hasNamespace: true, Now)[0]);
         Assert.Empty(PendingFormatter.Of([PodOf("a", "{'nodeName':'n'}")], false, Now));
     }
 
@@ -55,11 +54,11 @@ public sealed class PendingFormatterTests
     public void The_summary_reports_success_only_if_no_pod_is_pending_anywhere()
     {
         Assert.Equal(
-            "All pods are scheduled.\n", PendingFormatter.Summary(false, [PodOf("a", "{'nodeName':'n'}")], "in x"));
+            ["All pods are scheduled."], PendingFormatter.Summary(false, [PodOf("a", "{'nodeName':'n'}")], "in x"));
         Assert.Equal(
-            "No pod in x is unscheduled.\n2 other pods are pending in ns; see: controlplane explain-pending -A\n",
+            ["No pod in x is unscheduled.", "2 other pods are pending in ns; see: controlplane explain-pending -A"],
             PendingFormatter.Summary(false, [PodOf("a"), PodOf("b")], "in x"));
-        Assert.Equal("No pod in x is unscheduled.\n", PendingFormatter.Summary(false, null, "in x"));
+        Assert.Equal(["No pod in x is unscheduled."], PendingFormatter.Summary(false, null, "in x"));
     }
 
     private static Pod Waiting(string name, string reason, string? owner = null, int age = 0)

@@ -1,4 +1,5 @@
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;
 
@@ -8,7 +9,7 @@ public sealed class WarningPrinterTests
     public void A_warning_is_printed_once_and_not_while_muted()
     {
         var output = new StringWriter { NewLine = "\n" };
-        var warnings = new WarningPrinter(output) { IsMuted = true };
+        var warnings = new WarningPrinter(new TerminalWriter(output)) { IsMuted = true };
         warnings.Print("known");
         warnings.IsMuted = false;
         foreach (var text in new[] { "first", "second", "first" }) warnings.Print(text);

@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Apps;
 using ControlPlane.Controllers.Ingresses;
+using ControlPlane.Platform;
 using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
 using ControlPlane.Tooling.Apps;
@@ -117,7 +118,7 @@ public sealed class AppReleaserTests
         public Action<ResourceKey> AfterWrite { get; set; } = _ => { };
 
         public AppReleaser Releaser =>
-            new(new AppStore(Client, "ns", "shop"), null!, "dana", TextWriter.Null, TextWriter.Null,
+            new(new AppStore(Client, "ns", "shop"), null!, "dana", TerminalWriter.Null, TerminalWriter.Null,
                 TimeSpan.FromSeconds(20));
 
         public static AppVersion VersionOf(string image, string worker) =>

@@ -28,7 +28,7 @@ internal static class KeysCommand
         {
             var status = await keys.SendAsync("status", new());
             if (parsed.GetValue(output) is null) Print(AdministrationBodies.ReadResponse<KeysStatus>(status), terminal);
-            else terminal.Out.WriteLine(status);
+            else terminal.Out.WriteJson(status);
         });
     }
 

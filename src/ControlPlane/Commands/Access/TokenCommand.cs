@@ -32,7 +32,7 @@ internal static class TokenCommand
             if (parsed.GetValue(node) is { } name) body["node"] = name;
             var response =
                 await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "join-tokens", body, cancellationToken);
-            terminal.Out.WriteLine(response["token"]);
+            terminal.Out.WriteLine($"{response["token"]}");
             terminal.Error.WriteLine($"valid until {response["expires"]}");
             return ExitCode.Success;
         });

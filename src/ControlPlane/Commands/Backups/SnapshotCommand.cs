@@ -67,7 +67,7 @@ internal static class SnapshotCommand
             var report = Read(parsed.GetValue(file)!, SnapshotFile.Inspect);
             if (parsed.GetValue(output) == "json")
             {
-                terminal.Out.WriteLine(ToJson(report).ToJsonString(new() { WriteIndented = true }));
+                terminal.Out.WriteJson(ToJson(report));
             }
             else Print(report, terminal);
             return ExitCode.Success;

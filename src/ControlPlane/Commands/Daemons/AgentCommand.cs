@@ -23,7 +23,7 @@ internal static class AgentCommand
 
     private static readonly TimeSpan JoinRetryInterval = TimeSpan.FromSeconds(2);
 
-    public static Command Create()
+    public static Command Create(Terminal terminal)
     {
         var command = new CommandWithExamples("agent", "Run this host as a cluster node: register it, run its "
             + "pods and store their logs. The agent makes only outbound connections.",
@@ -36,7 +36,7 @@ internal static class AgentCommand
         command.SetAction(async (result, stop) =>
         {
             var given = AgentFlags.Table.Read(result).Validate();
-            var log = LogSettings.Open(Console.Error, "agent", given);
+            var log = LogSettings.Open(terminal.Error.Unescaped, "agent", given);
             using var traces = TraceExport.Start("controlplane-agent", log);
             if (result.GetResult(AgentFlags.Token.Flag) is not null)
             {
@@ -53,7 +53,7 @@ internal static class AgentCommand
             await using var connector = new AgentConnector(credentials, log);
             var options = Configure(connector.Options(directory), given) with { NodeName = name, Logger = log };
             if (count is not null) options = Simulated(options, count.Value);
-            return await RunAsync(options, log, stop);
+            return await RunAsync(options, log, terminal, stop);
         });
         return command;
     }
@@ -87,7 +87,8 @@ internal static class AgentCommand
         SimulatedNodes = count,
     };
 
-    private static async Task<int> RunAsync(AgentOptions options, ConsoleLog log, CancellationToken stop)
+    private static async Task<int> RunAsync(
+        AgentOptions options, ConsoleLog log, Terminal terminal, CancellationToken stop)
     {
         await using var agent = new AgentHost(options);
         await agent.StartAsync(stop);
@@ -101,7 +102,7 @@ internal static class AgentCommand
             throw new CommandException(taken.Message);
         }
 
-        Console.Out.WriteLine(
+        terminal.Out.WriteLine(
             $"Ready: {Count(agent.NodeNames)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var registration = stop.Register(cancelled.SetResult);

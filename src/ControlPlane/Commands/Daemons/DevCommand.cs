@@ -60,7 +60,7 @@ internal static class DevCommand
         command.SetAction(async (result, stop) =>
         {
             var given = DevFlags.Read(result, row => row.FromEnvironment);
-            var log = LogSettings.Open(terminal.Error, "server", given);
+            var log = LogSettings.Open(terminal.Error.Unescaped, "server", given);
             var directory = Path.GetFullPath(given.Get(ServerFlags.Data));
             var paths = result.GetValue(apply)!;
             var isDemo = result.GetValue(demo);
@@ -170,13 +170,14 @@ internal static class DevCommand
             return code;
         }
 
-        private void PrintNextSteps() => terminal.Out.WriteLine($"""
-
-            The cluster runs until Ctrl-C. In another terminal, in this directory:
-              controlplane get jobs,pods
-              controlplane logs job/hello
-            kubectl works as well, after the "export" line above.
-            """);
+        private void PrintNextSteps() => terminal.Out.WriteLines(
+        [
+            "",
+            "The cluster runs until Ctrl-C. In another terminal, in this directory:",
+            "  controlplane get jobs,pods",
+            "  controlplane logs job/hello",
+            "kubectl works as well, after the \"export\" line above.",
+        ]);
 
         private async Task<int> ApplyAsync(
             IReadOnlyList<ManifestItem> manifests, bool untilComplete, CancellationToken stop)

@@ -13,8 +13,8 @@ internal static class IngressProxyCommand
         var command = new Command("ingress-proxy", "Serve Ingresses. Agents start this command.") { Hidden = true };
         command.SetAction(async (_, stop) =>
         {
-            await using var proxy =
-                new IngressProxyHost(ProxyPod.FromEnvironment(), TimeProvider.System, new ConsoleLog(terminal.Error));
+            var log = new ConsoleLog(terminal.Error.Unescaped);
+            await using var proxy = new IngressProxyHost(ProxyPod.FromEnvironment(), TimeProvider.System, log);
             await proxy.RunAsync(stop);
             return ExitCode.Success;
         });

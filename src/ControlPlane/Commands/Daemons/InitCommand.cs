@@ -1,4 +1,5 @@
 using System.CommandLine;
+using ControlPlane.Cli;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
 using ControlPlane.Tooling.Messages;
@@ -10,7 +11,7 @@ internal static class InitCommand
 {
     private static readonly TimeSpan TokenLifetime = TimeSpan.FromDays(1);
 
-    public static Command Create()
+    public static Command Create(Terminal terminal)
     {
         var data = new Option<string>("--data")
         {
@@ -44,12 +45,12 @@ internal static class InitCommand
         {
             var names = result.GetValue(hosts)!.SelectMany(text => text.Split(
                 ',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)).ToList();
-            return Run(result.GetValue(data)!, names, result.GetValue(port), Console.Out);
+            return Run(result.GetValue(data)!, names, result.GetValue(port), terminal.Out);
         });
         return command;
     }
 
-    private static int Run(string directory, List<string> hosts, int port, TextWriter output)
+    private static int Run(string directory, List<string> hosts, int port, TerminalWriter output)
     {
         if (PkiDirectory.ExistsIn(directory))
         {

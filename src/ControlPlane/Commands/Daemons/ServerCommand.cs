@@ -11,7 +11,7 @@ namespace ControlPlane.Commands.Daemons;
 /// <summary><c>controlplane server</c>: runs one server of a cluster.</summary>
 internal static class ServerCommand
 {
-    public static Command Create()
+    public static Command Create(Terminal terminal)
     {
         var command = new CommandWithExamples("server", "Run one server of a cluster (1, 3, 5 or 7 of them).",
             """
@@ -24,13 +24,13 @@ internal static class ServerCommand
             controlplane server --config /etc/controlplane.yaml
             """);
         ServerFlags.Table.AddFlagsTo(command);
-        command.SetAction((result, stop) => RunAsync(ServerFlags.Table.Read(result).Validate(), stop));
+        command.SetAction((result, stop) => RunAsync(ServerFlags.Table.Read(result).Validate(), terminal, stop));
         return command;
     }
 
-    private static async Task<int> RunAsync(Settings given, CancellationToken stop)
+    private static async Task<int> RunAsync(Settings given, Terminal terminal, CancellationToken stop)
     {
-        var log = LogSettings.Open(Console.Error, "server", given);
+        var log = LogSettings.Open(terminal.Error.Unescaped, "server", given);
         var settings = new ServerSettings(given) { Audit = AuditSettings.Open(given, log) };
         using var traces = TraceExport.Start("controlplane-server", log);
         await using var server = await ServerHost.StartAsync(settings, log, stop);
@@ -40,11 +40,11 @@ internal static class ServerCommand
             ? AdminKubeConfig.Refresh(Path.Combine(settings.DataDirectory, "kubeconfig"),
                 settings.Advertise is { } advertised ? new($"https://{advertised}") : server.Url, server.Identity)
             : null;
-        Console.Out.WriteLine($"Ready: {server.Url} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
-        if (kubeconfig is not null) Console.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
-        if (server.NewDashboardLink("127.0.0.1") is { } login) Console.Out.WriteLine($"Dashboard: {login}");
-        if (server.MesosUrl is { } mesos) Console.Out.WriteLine($"Mesos: {mesos}");
-        if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, settings.DataDirectory, Console.Out);
+        terminal.Out.WriteLine($"Ready: {server.Url} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
+        if (kubeconfig is not null) terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
+        if (server.NewDashboardLink("127.0.0.1") is { } login) terminal.Out.WriteLine($"Dashboard: {login}");
+        if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
+        if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, settings.DataDirectory, terminal.Out);
         await server.RunUntilAsync(stop);
         log.LogInformation("stopping (Ctrl-C again to force)");
         return ExitCode.Success;

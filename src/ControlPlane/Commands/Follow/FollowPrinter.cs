@@ -1,5 +1,5 @@
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Follow;
 
@@ -19,15 +19,15 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
     /// <summary>Prints a status message for an object.</summary>
     public void PrintStatus(string source, string message, Color? color = null)
     {
-        message = PrintableText.Of(message);
-        var text = color is { } tint ? terminal.Colorize(message, tint) : message;
+        PrintableText text = $"{message}";
+        if (color is { } tint) text = terminal.Colorize(message, tint);
         terminal.Out.WriteLine($"{Time()}  {Name(source)}  {text}");
         terminal.Out.Flush();
     }
 
     /// <summary>
-    /// Prints a line of container output. On a terminal, long lines are truncated with a count of the omitted
-    /// characters.
+    /// Prints a line of container output, which is not escaped. On a terminal, long lines are truncated with a count of
+    /// the omitted characters.
     /// </summary>
     public void Log(string source, string line)
     {
@@ -37,7 +37,7 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
             line = line[..maxLength] + terminal.Colorize($" ... {line.Length - maxLength} more characters", Color.Gray);
         }
 
-        terminal.Out.WriteLine($"{Time()}  {Name(source)}{terminal.Colorize("|", Color.Gray)} {line}");
+        terminal.Out.Unescaped.WriteLine($"{Time()}  {Name(source)}{terminal.Colorize("|", Color.Gray)} {line}");
         terminal.Out.Flush();
     }
 
@@ -48,9 +48,10 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
         terminal.Out.Flush();
     }
 
-    private string Time() => terminal.Colorize($"{time.GetElapsedTime(_started).TotalSeconds,6:F1}s", Color.Gray);
+    private PrintableText Time() =>
+        terminal.Colorize($"{time.GetElapsedTime(_started).TotalSeconds,6:F1}s", Color.Gray);
 
-    private string Name(string source)
+    private PrintableText Name(string source)
     {
         _nameWidth = Math.Max(_nameWidth, Math.Min(source.Length + 1, NameWidthMax));
         return terminal.Colorize(source.PadRight(_nameWidth), Color.Cyan);

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Follow;
@@ -20,45 +21,46 @@ internal static class RunFollower
     {
         var run = await FollowAsync(client, latest, terminal, terminal.Out, cancellationToken);
         if (StepsOf(run).FirstOrDefault(step => step.Phase == "Failed") is not { } failed) return;
-        var (cause, command) = failed is { Job: null } or { Reason: "Stopped" or "InvalidOutputs" or "OutputsTooLarge" }
-            ? ($": {failed.Message}", $"describe workflowrun/{latest.Name}")
+        var explanation = failed is { Job: null } or { Reason: "Stopped" or "InvalidOutputs" or "OutputsTooLarge" }
+            ? new Explanation($": {failed.Message}", $"describe workflowrun/{latest.Name}", [])
             : await ExplainAsync(client, logs, latest.Namespace!, failed.Job, cancellationToken);
-        throw new CommandException(PrintableText.Of($"""
-            step {failed.DisplayName} failed{cause}
-              see why:   controlplane {command} -n {latest.Namespace}
-              try again: controlplane workflow retry -n {latest.Namespace} {latest.Name}
-            """));
+        throw new CommandException($"step {failed.DisplayName} failed{explanation.Cause}",
+        [
+            .. explanation.LogLines.Select(line => $"    {line}"),
+            $"  see why:   controlplane {explanation.Command} -n {latest.Namespace}",
+            $"  try again: controlplane workflow retry -n {latest.Namespace} {latest.Name}",
+        ]);
     }
 
-    // Returns the failure with the last lines of its log, and the command that shows more.
-    private static async Task<(string Cause, string Command)> ExplainAsync(
+    private static async Task<Explanation> ExplainAsync(
         IResourceClient client, ILogSource logs, string @namespace, string? job, CancellationToken cancellationToken)
     {
         var cause = "";
         var command = $"describe job/{job}";
+        var lines = new List<string>();
         try
         {
             var pods = await client.ListAsync(
                 Pod.Resource, new(@namespace, $"batch.kubernetes.io/job-name={job}"), cancellationToken);
             if (FailedContainer.Among([.. pods.Items.Select(item => item.As<Pod>())]) is not var (pod, container))
             {
-                return (cause, command);
+                return new(cause, command, lines);
             }
 
             var name = pod.Metadata.Name;
             cause = $": pod {name} {PodMessages.Outcome(pod).What}";
-            if (container is null) return (cause, $"describe pod/{name}");
+            if (container is null) return new(cause, $"describe pod/{name}", lines);
             command = $"logs {name} -c {container}";
-            using var log = new StreamReader(
-                await logs.OpenAsync(@namespace, name, new(container, TailLines: LogLineCount), cancellationToken));
-            while (await log.ReadLineAsync(cancellationToken) is { } line) cause += $"\n    {line}";
+            var query = new LogQuery(container, TailLines: LogLineCount);
+            using var log = new StreamReader(await logs.OpenAsync(@namespace, name, query, cancellationToken));
+            while (await log.ReadLineAsync(cancellationToken) is { } line) lines.Add(line);
         }
         catch (Exception error) when (error is IOException or ServerUnreachableException or ApiException)
         {
-            cause += $"\n    (cannot read its log: {error.Message})";
+            lines.Add($"(cannot read its log: {error.Message})");
         }
 
-        return (cause, command);
+        return new(cause, command, lines);
     }
 
     private static IEnumerable<WorkflowStepStatus> StepsOf(WorkflowRun run) => run.Status.Steps
@@ -68,7 +70,7 @@ internal static class RunFollower
 
     /// <summary>Returns the run once it has ended.</summary>
     public static async Task<WorkflowRun> FollowAsync(IResourceClient client, ResourceObject latest, Terminal terminal,
-        TextWriter progress, CancellationToken cancellationToken)
+        TerminalWriter progress, CancellationToken cancellationToken)
     {
         var key = latest.Key;
         var printed = StepsOf(latest.As<WorkflowRun>()).ToHashSet();
@@ -90,10 +92,13 @@ internal static class RunFollower
                 if (!printed.Add(step)) continue;
                 var name = step.DisplayName.PadRight(run.Spec.Steps.Max(other => other.Name.Length));
                 var detail = step is { Phase: "Running", Job: not null } ? $"job/{step.Job}" : step.Message;
-                progress.WriteLine(PrintableText.Of($"{name}  {step.Phase,-9}  {detail}".TrimEnd()));
+                progress.WriteLine($"{name}  {step.Phase,-9}  {detail}".TrimEnd());
             }
 
             if (run.IsFinished) stream.Stop();
         }
     }
+
+    /// <summary>Why a step failed, the command that shows more, and the last lines of its log.</summary>
+    private sealed record Explanation(string Cause, string Command, List<string> LogLines);
 }

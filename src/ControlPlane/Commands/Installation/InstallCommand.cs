@@ -44,7 +44,7 @@ internal static class InstallCommand
             var unit = Unit(name, Environment.ProcessPath!, Directory.GetCurrentDirectory(), given);
             if (parsed.GetValue(print))
             {
-                terminal.Out.Write(unit);
+                terminal.Out.Unescaped.Write(unit);
                 return ExitCode.Success;
             }
 

@@ -30,7 +30,7 @@ internal static class MemberCommand
             using var cluster = options.Connect(parsed, terminal);
             var document = await MemberApi.SendAsync(
                 cluster, terminal, HttpMethod.Get, MemberApi.ListWithBlobs, null, cancellationToken);
-            if (parsed.GetValue(output) == "json") terminal.Out.WriteLine(document.ToJsonString());
+            if (parsed.GetValue(output) == "json") terminal.Out.WriteJsonLine(document);
             else Print(AdministrationBodies.ReadResponse<MemberListing>(document), terminal);
             return ExitCode.Success;
         });

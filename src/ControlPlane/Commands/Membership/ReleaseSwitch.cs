@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Membership;
 
@@ -26,7 +27,7 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
 
     /// <summary>Enables the features in one write, and prints the outcome and the check of each.</summary>
     public async Task EnableAsync(
-        IResourceClient client, bool isDryRun, TextWriter output, CancellationToken cancellationToken)
+        IResourceClient client, bool isDryRun, TerminalWriter output, CancellationToken cancellationToken)
     {
         var before = await client.RetryOnConflictAsync(ClusterFeature.Key, async stored =>
         {
@@ -69,7 +70,7 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
         await client.MergePatchAsync(key, document, cancellationToken);
     }
 
-    private void PrintFeatures(ConfigMap? before, bool isDryRun, TextWriter output)
+    private void PrintFeatures(ConfigMap? before, bool isDryRun, TerminalWriter output)
     {
         var unset = UnsetIn(before).ToList();
         if (unset.Count > 0) output.WriteLine($"check: all agents run {release.Name} or later (kubectl get nodes)");
@@ -92,13 +93,13 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
     }
 
     /// <summary>Prints that a feature was or would be enabled, and what to check.</summary>
-    public static void PrintEnabled(ClusterFeature feature, bool isDryRun, TextWriter output)
+    public static void PrintEnabled(ClusterFeature feature, bool isDryRun, TerminalWriter output)
     {
         output.WriteLine($"feature {feature.Name} {(isDryRun ? "would be enabled" : "enabled")}");
         output.WriteLine($"  check: {feature.Check}");
     }
 
-    private void PrintNextSteps(ConfigMap? switches, TextWriter output)
+    private void PrintNextSteps(ConfigMap? switches, TerminalWriter output)
     {
         foreach (var earlier in All.TakeWhile(other => other != this).Where(other => other.UnsetIn(switches).Any()))
         {

@@ -9,6 +9,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Follow;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
@@ -48,7 +49,6 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
     /// <exception cref="CommandException">A run failed. The other slots have still run.</exception>
     public async Task RunAsync(List<DateTimeOffset> slots, int parallelism, CancellationToken cancellationToken)
     {
-        var output = TextWriter.Synchronized(terminal.Out);
         var failedCount = 0;
         var options =
             new ParallelOptions { MaxDegreeOfParallelism = parallelism, CancellationToken = cancellationToken };
@@ -56,9 +56,9 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
         {
             var (started, outcome) = await StartAsync(slot, cancellation);
             var label = $"{Timestamps.Format(slot)}  {started.Name}";
-            output.WriteLine($"{label}  {outcome}");
-            var run = await RunFollower.FollowAsync(client, started, terminal, TextWriter.Null, cancellation);
-            output.WriteLine(PrintableText.Of($"{label}  {run.Status.Phase}  {run.Status.Message}".TrimEnd()));
+            terminal.Out.WriteLine($"{label}  {outcome}");
+            var run = await RunFollower.FollowAsync(client, started, terminal, TerminalWriter.Null, cancellation);
+            terminal.Out.WriteLine($"{label}  {run.Status.Phase}  {run.Status.Message}".TrimEnd());
             if (run.Status.Phase == "Failed") Interlocked.Increment(ref failedCount);
         });
         if (failedCount == 0) return;

@@ -63,10 +63,11 @@ internal static class DescribeCommand
 
                 foreach (var item in items)
                 {
-                    if (!isFirst) terminal.Out.WriteLine("\n");
+                    if (!isFirst) terminal.Out.WriteLines(["", ""]);
                     isFirst = false;
-                    terminal.Out.Write(Description.Of(item.ToDocument(), await StateOf(cluster, item,
-                        cancellationToken), await EventsOf(cluster, item, cancellationToken), DateTimeOffset.UtcNow));
+                    var state = await StateOf(cluster, item, cancellationToken);
+                    var events = await EventsOf(cluster, item, cancellationToken);
+                    Description.Print(terminal.Out, item.ToDocument(), state, events, DateTimeOffset.UtcNow);
                 }
             }
 
@@ -80,20 +81,20 @@ internal static class DescribeCommand
         return command;
     }
 
-    // Returns a short status summary for the top of the output.
-    private static async Task<string?> StateOf(
+    // Returns the lines of a short status summary for the top of the output.
+    private static async Task<string[]> StateOf(
         Cluster cluster, ResourceObject item, CancellationToken cancellationToken)
     {
-        if (item.Resource.Kind == Pod.Resource.Kind) return PodMessages.Current(item.As<Pod>());
-        if (item.Resource.Kind != Job.Resource.Kind) return null;
+        if (item.Resource.Kind == Pod.Resource.Kind) return [PodMessages.Current(item.As<Pod>())];
+        if (item.Resource.Kind != Job.Resource.Kind) return [];
         var job = item.As<Job>();
-        if (!job.IsFailed) return JobMessages.Current(job);
+        if (!job.IsFailed) return [JobMessages.Current(job)];
         var pods = (await cluster.Client.ListAsync(Pod.Resource,
             new(item.Namespace, $"batch.kubernetes.io/controller-uid={item.Uid}"), cancellationToken)).Items;
         var last = pods.Select(pod => pod.As<Pod>())
             .Where(pod => pod.Status.Phase == "Failed").MaxBy(pod => pod.Metadata.CreationTimestamp);
-        return last is null ? JobMessages.Current(job)
-            : $"{JobMessages.Current(job)}\nits last pod, {last.Metadata.Name}, {PodMessages.Outcome(last).What}";
+        return last is null ? [JobMessages.Current(job)]
+            : [JobMessages.Current(job), $"its last pod, {last.Metadata.Name}, {PodMessages.Outcome(last).What}"];
     }
 
     private static async Task<IReadOnlyList<Event>> EventsOf(

@@ -4,13 +4,14 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 
 /// <summary>
-/// Formats an object for <c>describe</c>: metadata, then every spec and status field under a readable title, then
-/// conditions and events. The same layout is used for every kind, so custom kinds look like built-in ones. Pure.
+/// Prints an object for <c>describe</c>: metadata, then every spec and status field under a readable title, then
+/// conditions and events. The same layout is used for every kind, so custom kinds look like built-in ones.
 /// </summary>
 internal static class Description
 {
@@ -44,30 +45,30 @@ internal static class Description
         ["terminationMessagePolicy"] = "File",
     };
 
-    /// <param name="state">A short status summary, or null to show only the conditions.</param>
+    /// <param name="state">The lines of a short status summary, or none to show only the conditions.</param>
     /// <param name="events">The object's events, in any order.</param>
     /// <param name="now">The reference time for ages.</param>
-    public static string Of(JsonObject document, string? state, IReadOnlyList<Event> events, DateTimeOffset now)
+    public static void Print(TerminalWriter output, JsonObject document, IReadOnlyList<string> state,
+        IReadOnlyList<Event> events, DateTimeOffset now)
     {
-        var text = new StringBuilder();
         var metadata = document["metadata"] as JsonObject ?? [];
-        Line(text, 0, "Name", metadata["name"]?.ToString() ?? "");
-        if (state is not null) Line(text, 0, "State", state);
-        if (metadata["namespace"] is { } @namespace) Line(text, 0, "Namespace", @namespace.ToString());
-        Pairs(text, "Labels", metadata["labels"] as JsonObject);
-        Pairs(text, "Annotations", metadata["annotations"] as JsonObject, LastApplied.Annotation);
+        Line(output, 0, "Name", metadata["name"]?.ToString() ?? "");
+        Lines(output, "State", state);
+        if (metadata["namespace"] is { } @namespace) Line(output, 0, "Namespace", @namespace.ToString());
+        Pairs(output, "Labels", metadata["labels"] as JsonObject);
+        Pairs(output, "Annotations", metadata["annotations"] as JsonObject, LastApplied.Annotation);
         if (metadata["creationTimestamp"]?.ToString() is { Length: > 0 } created)
         {
-            Line(text, 0, "Created", Ago(created, now));
+            Line(output, 0, "Created", Ago(created, now));
         }
 
         foreach (var owner in (metadata["ownerReferences"] as JsonArray ?? [])
             .OfType<JsonObject>().Where(owner => owner["controller"]?.GetValueKind() == JsonValueKind.True))
         {
-            Line(text, 0, "Controlled By", $"{owner["kind"]}/{owner["name"]}");
+            Line(output, 0, "Controlled By", $"{owner["kind"]}/{owner["name"]}");
         }
 
-        foreach (var (key, value) in metadata.Where(field => !Hidden.Contains(field.Key))) Field(text, 0, key, value);
+        foreach (var (key, value) in metadata.Where(field => !Hidden.Contains(field.Key))) Field(output, 0, key, value);
         // Only in spec and status. The keys under data are user-defined.
         if (document["spec"] is JsonObject spec) RemoveDefaults(spec);
         if (document["status"] is JsonObject reported) RemoveDefaults(reported);
@@ -75,17 +76,16 @@ internal static class Description
         foreach (var (key, value) in document.Where(
             field => field.Key is not ("apiVersion" or "kind" or "metadata" or "status")))
         {
-            Section(text, key, value);
+            Section(output, key, value);
         }
 
         if (document["status"] is JsonObject { Count: > 0 } status)
         {
-            if (status.Any(field => !Hidden.Contains(field.Key))) Section(text, "status", status);
-            Conditions(text, status["conditions"] as JsonArray, now);
+            if (status.Any(field => !Hidden.Contains(field.Key))) Section(output, "status", status);
+            Conditions(output, status["conditions"] as JsonArray, now);
         }
 
-        Events(text, events, now);
-        return PrintableText.Of(text.ToString());
+        Events(output, events, now);
     }
 
     // Shows only the size of each Secret value.
@@ -99,44 +99,43 @@ internal static class Description
         }
     }
 
-    private static void Section(StringBuilder text, string key, JsonNode? value)
+    private static void Section(TerminalWriter output, string key, JsonNode? value)
     {
         if (value is not JsonObject { Count: > 0 } fields)
         {
-            Field(text, 0, key, value);
+            Field(output, 0, key, value);
             return;
         }
 
-        text.Append(Title(key)).Append(":\n");
-        Fields(text, 2, fields);
+        output.WriteLine($"{Title(key)}:");
+        Fields(output, 2, fields);
     }
 
-    private static void Fields(StringBuilder text, int indent, JsonObject fields)
+    private static void Fields(TerminalWriter output, int indent, JsonObject fields)
     {
         foreach (var (key, value) in fields.Where(field => indent > 2 || !Hidden.Contains(field.Key)))
         {
-            Field(text, indent, key, value);
+            Field(output, indent, key, value);
         }
     }
 
-    private static void Field(StringBuilder text, int indent, string key, JsonNode? value)
+    private static void Field(TerminalWriter output, int indent, string key, JsonNode? value)
     {
         switch (value)
         {
             case JsonObject { Count: > 0 } inner:
-                text.Append(' ', indent).Append(Title(key)).Append(":\n");
-                Fields(text, indent + 2, inner);
+                output.WriteLine($"{Indent(indent)}{Title(key)}:");
+                Fields(output, indent + 2, inner);
                 break;
             case JsonArray { Count: > 0 } items when items.All(item => item is JsonValue):
-                Line(text, indent, Title(key), string.Join(' ', items.Select(FormatValue)));
+                Line(output, indent, Title(key), string.Join(' ', items.Select(FormatValue)));
                 break;
             case JsonArray { Count: > 0 } items:
-                text.Append(' ', indent).Append(Title(key)).Append(":\n");
-                foreach (var item in items) Item(text, indent + 2, item);
+                output.WriteLine($"{Indent(indent)}{Title(key)}:");
+                foreach (var item in items) Item(output, indent + 2, item);
                 break;
             default:
-                Line(
-                    text, indent, Title(key), value is null or JsonObject or JsonArray ? "<none>" : FormatValue(value));
+                Line(output, indent, Title(key), value is JsonValue ? FormatValue(value) : "<none>");
                 break;
         }
     }
@@ -166,24 +165,24 @@ internal static class Description
         _ => false,
     };
 
-    private static void Item(StringBuilder text, int indent, JsonNode? item)
+    private static void Item(TerminalWriter output, int indent, JsonNode? item)
     {
         if (item is not JsonObject fields)
         {
-            text.Append(' ', indent).Append("- ").Append(FormatValue(item)).Append('\n');
+            output.WriteLine($"{Indent(indent)}- {FormatValue(item)}");
             return;
         }
 
         // Use an item's name as its heading.
         var name = fields["name"]?.ToString();
-        text.Append(' ', indent).Append(name is null ? "-" : $"{name}:").Append('\n');
-        foreach (var (key, value) in fields.Where(field => field.Key != "name")) Field(text, indent + 2, key, value);
+        output.WriteLine(Indent(indent) + (name is null ? "-" : $"{name}:"));
+        foreach (var (key, value) in fields.Where(field => field.Key != "name")) Field(output, indent + 2, key, value);
     }
 
-    private static void Conditions(StringBuilder text, JsonArray? conditions, DateTimeOffset now)
+    private static void Conditions(TerminalWriter output, JsonArray? conditions, DateTimeOffset now)
     {
         if (conditions is not { Count: > 0 }) return;
-        text.Append("Conditions:\n");
+        output.WriteLine("Conditions:");
         var rows = new List<IReadOnlyList<string>> { (string[])["  TYPE", "STATUS", "SINCE", "REASON", "MESSAGE"] };
         foreach (var condition in conditions.OfType<JsonObject>())
         {
@@ -192,18 +191,18 @@ internal static class Description
                 $"{condition["reason"]}", $"{condition["message"]}"]);
         }
 
-        Table(text, rows);
+        new TablePrinter(output).Print(rows);
     }
 
-    private static void Events(StringBuilder text, IReadOnlyList<Event> events, DateTimeOffset now)
+    private static void Events(TerminalWriter output, IReadOnlyList<Event> events, DateTimeOffset now)
     {
         if (events.Count == 0)
         {
-            Line(text, 0, "Events", "<none>");
+            Line(output, 0, "Events", "<none>");
             return;
         }
 
-        text.Append("Events:\n");
+        output.WriteLine("Events:");
         var rows = new List<IReadOnlyList<string>> { (string[])["  TYPE", "REASON", "AGE", "FROM", "MESSAGE"] };
         foreach (var item in events.OrderBy(TimeOf))
         {
@@ -214,36 +213,37 @@ internal static class Description
                 item.Reason ?? "", Durations.Age(now - TimeOf(item)) + times, from, item.Message?.Trim() ?? ""]);
         }
 
-        Table(text, rows);
+        new TablePrinter(output).Print(rows);
     }
 
     private static DateTimeOffset TimeOf(Event item) =>
         item.LastTimestamp ?? item.EventTime ?? item.FirstTimestamp ?? item.Metadata.CreationTimestamp;
 
-    private static void Table(StringBuilder text, IReadOnlyList<IReadOnlyList<string>> rows)
-    {
-        var writer = new StringWriter { NewLine = "\n" };
-        new TablePrinter(writer).Print(rows);
-        text.Append(writer);
-    }
-
-    private static void Pairs(StringBuilder text, string title, JsonObject? pairs, string? hidden = null)
+    private static void Pairs(TerminalWriter output, string title, JsonObject? pairs, string? hidden = null)
     {
         var lines = (pairs ?? [])
             .Where(pair => pair.Key != hidden && !pair.Key.EndsWith("controller-uid", StringComparison.Ordinal))
             .Select(pair => $"{pair.Key}: {pair.Value}").ToList();
-        if (lines.Count == 0) return;
-        Line(text, 0, title, lines[0]);
-        foreach (var line in lines.Skip(1)) text.Append(' ', ValueColumn).Append(line).Append('\n');
+        Lines(output, title, lines);
     }
 
-    private static void Line(StringBuilder text, int indent, string title, string value)
+    private static void Lines(TerminalWriter output, string title, IReadOnlyList<string> values)
     {
-        var start = $"{new string(' ', indent)}{title}:".PadRight(ValueColumn - 1);
-        var lines = value.TrimEnd('\n').Split('\n');
-        text.Append(start).Append(' ').Append(lines[0]).Append('\n');
-        foreach (var line in lines.Skip(1)) text.Append(' ', ValueColumn).Append(line).Append('\n');
+        if (values.Count == 0) return;
+        Line(output, 0, title, values[0]);
+        foreach (var value in values.Skip(1))
+        {
+            output.WriteLine($"{Indent(ValueColumn)}{PrintableText.Quote(value, ValueColumn)}");
+        }
     }
+
+    private static void Line(TerminalWriter output, int indent, string title, string value)
+    {
+        var heading = $"{Indent(indent)}{title}:";
+        output.WriteLine($"{heading,-(ValueColumn - 1)} {PrintableText.Quote(value, ValueColumn)}");
+    }
+
+    private static string Indent(int width) => new(' ', width);
 
     private static string FormatValue(JsonNode? value) => value is JsonValue known
         && known.GetValueKind() == JsonValueKind.String ? known.GetValue<string>() : value?.ToJsonString() ?? "<none>";

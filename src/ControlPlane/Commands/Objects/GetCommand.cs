@@ -8,7 +8,6 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
-using ControlPlane.Client.Yaml;
 using ControlPlane.Tooling.Applying;
 using ControlPlane.Tooling.Messages;
 
@@ -223,8 +222,8 @@ internal static class GetCommand
 
     private static void Print(JsonObject document, string format, Terminal terminal)
     {
-        if (format == "yaml") terminal.Out.Write(YamlDocuments.Write(document, sortKeys: true));
-        else terminal.Out.WriteLine(Sorted(document)!.ToJsonString(Indented));
+        if (format == "yaml") terminal.WriteYaml([document], sortKeys: true);
+        else terminal.Out.WriteJson(Sorted(document)!, Indented);
     }
 
     // Omits managedFields, which is verbose and rarely useful, as kubectl does.

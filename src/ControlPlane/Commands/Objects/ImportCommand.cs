@@ -1,6 +1,5 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Client.Yaml;
 using ControlPlane.Importing;
 using ControlPlane.Tooling.Messages;
 
@@ -30,7 +29,7 @@ internal static class ImportCommand
         {
             var importer = new Importer(Environment.GetEnvironmentVariable);
             importer.AddPaths(parsed.GetValue(paths)!);
-            var manifests = importer.Complete();
+            var manifests = importer.Complete().ToList();
             // A partial result could be applied by the next command in a pipe.
             if (importer.Errors.Count > 0)
             {
@@ -38,19 +37,13 @@ internal static class ImportCommand
                 return ExitCode.Failed;
             }
 
-            var count = 0;
-            foreach (var manifest in manifests)
-            {
-                terminal.Out.Write((count++ > 0 ? "---\n" : "") + YamlDocuments.Write(manifest));
-            }
-
+            terminal.WriteYaml(manifests);
             foreach (var warning in importer.Warnings.Distinct()) Report("warning", warning);
-            return count > 0 ? ExitCode.Success : throw new CommandException(
+            return manifests.Count > 0 ? ExitCode.Success : throw new CommandException(
                 $"found no app, job or service in {string.Join(", ", parsed.GetValue(paths)!)}");
         });
         return command;
 
-        void Report(string level, string message) =>
-            terminal.Error.WriteLine($"{level}: {PrintableText.Of(message.ReplaceLineEndings(@"\n"))}");
+        void Report(string level, string message) => terminal.Error.WriteLine($"{level}: {message}");
     }
 }

@@ -66,15 +66,7 @@ internal static class LogsCommand
             query = query with { Container = query.Container ?? failed };
             await using var log = await ProgressIndicator.ShowAsync(
                 terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, cancellationToken));
-            // Flush output as it arrives, including partial lines. A log need not be line-oriented text.
-            using var reader = new StreamReader(log);
-            var buffer = new char[8192];
-            while (await reader.ReadAsync(buffer, cancellationToken) is > 0 and var count)
-            {
-                terminal.Out.Write(buffer, 0, count);
-                terminal.Out.Flush();
-            }
-
+            await terminal.CopyLogAsync(log, cancellationToken);
             return ExitCode.Success;
         });
         return command;

@@ -146,7 +146,7 @@ internal static class VolumeCommand
         JsonObject? status = null;
         watch.Revision = created.ResourceVersion;
         var result = await ProgressIndicator.ShowAsync(terminal, created.Name, WatchAsync(), bytes: () => bytes);
-        var message = PrintableText.Of(result.Text("message"));
+        var message = result.Text("message");
         if (result.Text("phase") == "Failed") throw new CommandException(message);
         if (message != "") terminal.Error.WriteLine($"warning: {message}");
         var destination = result.TextOrNull("file") ?? $"node {result.Text("node")}";
@@ -169,7 +169,9 @@ internal static class VolumeCommand
             else if (status.Text("message") is [_, ..] next && next != step)
             {
                 step = next;
-                terminal.Error.WriteLine((terminal.IsErrorInteractive ? "\r\e[K" : "") + PrintableText.Of(step));
+                // On a terminal, replace the progress line.
+                if (terminal.IsErrorInteractive) terminal.Error.WriteLine($"\r\e[K{step}");
+                else terminal.Error.WriteLine(step);
             }
         }
     }

@@ -55,11 +55,11 @@ internal static class WatchCommand
             {
                 await GetWatch.ObjectsAsync(cluster, resource, query, (type, item) =>
                 {
-                    terminal.Out.WriteLine(new JsonObject
+                    terminal.Out.WriteJsonLine(new JsonObject
                     {
                         ["type"] = type.ToString().ToUpperInvariant(),
                         ["object"] = item.ToDocument()
-                    }.ToJsonString());
+                    });
                     terminal.Out.Flush();
                 }, terminal, cancellationToken);
                 return ExitCode.Success;
@@ -106,7 +106,7 @@ internal static class WatchCommand
                     .Select(column => $"{column.Name}={Cell(cells[column.Index])}");
                 terminal.Out.WriteLine($"{terminal.Colorize($"{DateTime.Now:HH:mm:ss}", Color.Gray)} "
                     + $"{terminal.Colorize(sign, color)} {terminal.Colorize(name, Color.Cyan)}  "
-                    + string.Join("  ", texts));
+                    + $"{string.Join("  ", texts)}");
             }
 
             terminal.Out.Flush();

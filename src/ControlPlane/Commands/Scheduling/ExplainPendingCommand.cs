@@ -56,18 +56,19 @@ internal static class ExplainPendingCommand
                 ? await IfAllowedAsync(PlacementPlanner.ReadAsync(cluster.Client, cancellationToken)) : null;
             if (json.IsWanted(parsed))
             {
-                JsonOutput.Print(terminal, PendingFormatter.ToJson(pods, objects));
+                terminal.Out.WriteJson(PendingFormatter.ToJson(pods, objects));
                 return ExitCode.Success;
             }
 
-            var text = PendingFormatter.Of(pods, isAllNamespaces, DateTimeOffset.UtcNow, objects);
+            var lines = PendingFormatter.Of(pods, isAllNamespaces, DateTimeOffset.UtcNow, objects);
             var unbound = await IfAllowedAsync(
                 cluster.Client.ListAsync(Pod.Resource, new(FieldSelector: "spec.nodeName="), cancellationToken));
             var others = unbound?.Items.ExceptBy(pods.Select(pod => pod.Metadata.Uid), item => item.Uid);
-            var scope = wanted.Length > 0 || query.LabelSelector is not null ? "that was selected"
-                : isAllNamespaces ? "that was listed" : $"in namespace {cluster.Namespace}";
-            terminal.Out.Write(
-                text + PendingFormatter.Summary(text.Length > 0, others?.Select(item => item.As<Pod>()), scope));
+            var isSelection = wanted.Length > 0 || query.LabelSelector is not null;
+            var listed = isAllNamespaces ? "that was listed" : $"in namespace {cluster.Namespace}";
+            var scope = isSelection ? "that was selected" : listed;
+            var summary = PendingFormatter.Summary(lines.Count > 0, others?.Select(item => item.As<Pod>()), scope);
+            terminal.Out.WriteLines([.. lines, .. summary]);
             return ExitCode.Success;
         });
         return command;

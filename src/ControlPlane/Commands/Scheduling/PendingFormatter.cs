@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
@@ -17,11 +16,11 @@ internal static class PendingFormatter
     /// <summary>Groups pending pods by owner and reason, longest pending first.</summary>
     /// <param name="hasNamespace">Whether the pods are from several namespaces.</param>
     /// <param name="cluster">The scheduler's input objects, for advice on gangs. Null omits the advice.</param>
-    /// <returns>An empty string if no pod is pending.</returns>
-    public static string Of(IEnumerable<Pod> pods, bool hasNamespace, DateTimeOffset now,
+    /// <returns>Lines, which are not escaped. None if no pod is pending.</returns>
+    public static List<string> Of(IEnumerable<Pod> pods, bool hasNamespace, DateTimeOffset now,
         IReadOnlyCollection<ResourceObject>? cluster = null)
     {
-        var text = new StringBuilder();
+        var lines = new List<string>();
         var adviceOf = GangAdviceIn(cluster);
         var groups = pods.Where(IsWaiting)
             .GroupBy(pod => (pod.Metadata.Namespace, Owner: OwnerOf(pod), Reason: ReasonOf(pod)))
@@ -33,15 +32,15 @@ internal static class PendingFormatter
                 .Select(pod => hasNamespace ? $"{pod.Metadata.Namespace}/{pod.Metadata.Name}" : pod.Metadata.Name)
                 .Order(StringComparer.Ordinal).ToList();
             var age = Durations.Age(now - group.Min(pod => pod.Metadata.CreationTimestamp));
-            text.AppendLine(names.Count == 1
+            lines.Add(names.Count == 1
                 ? $"{names[0]} has been pending for {age}:"
                 : $"{names.Count} pods of {group.Key.Owner} have been pending for up to {age} "
                     + $"({string.Join(", ", names.Take(NamesMax))}{(names.Count > NamesMax ? ", ..." : "")}):");
-            text.Append("  ").AppendLine(PrintableText.Of(group.Key.Reason));
-            if (adviceOf(group.First()) is { } advice) text.Append("  ").AppendLine(PrintableText.Of(advice));
+            lines.Add($"  {group.Key.Reason}");
+            if (adviceOf(group.First()) is { } advice) lines.Add($"  {advice}");
         }
 
-        return text.ToString();
+        return lines;
     }
 
     /// <summary>Returns the same facts for scripts, with one entry for each pod, longest pending first.</summary>
@@ -62,21 +61,21 @@ internal static class PendingFormatter
     }
 
     /// <summary>
-    /// Returns the last line, which mentions pending pods outside the selection or states that there are none.
+    /// Returns the last lines, which mention pending pods outside the selection or state that there are none.
     /// </summary>
     /// <param name="others">The pods that are not shown, or null if the user may not list them.</param>
     /// <param name="scope">A description of the selection, such as <c>in namespace default</c>.</param>
-    public static string Summary(bool hasShown, IEnumerable<Pod>? others, string scope)
+    public static string[] Summary(bool hasShown, IEnumerable<Pod>? others, string scope)
     {
         var waiting = others?.Where(IsWaiting).ToList();
-        var shown = hasShown ? "" : $"No pod {scope} is unscheduled.\n";
+        string[] shown = hasShown ? [] : [$"No pod {scope} is unscheduled."];
         if (waiting is null) return shown;
-        if (waiting.Count == 0) return hasShown ? "" : "All pods are scheduled.\n";
+        if (waiting.Count == 0) return hasShown ? [] : ["All pods are scheduled."];
         var namespaces = waiting.Select(pod => pod.Metadata.Namespace).Distinct()
             .Order(StringComparer.Ordinal).ToList();
-        return $"{shown}{(waiting.Count == 1 ? "1 other pod is" : $"{waiting.Count} other pods are")} pending in "
-            + $"{string.Join(", ", namespaces.Take(NamesMax))}{(namespaces.Count > NamesMax ? ", ..." : "")}; "
-            + "see: controlplane explain-pending -A\n";
+        var pods = waiting.Count == 1 ? "1 other pod is" : $"{waiting.Count} other pods are";
+        var listed = string.Join(", ", namespaces.Take(NamesMax)) + (namespaces.Count > NamesMax ? ", ..." : "");
+        return [.. shown, $"{pods} pending in {listed}; see: controlplane explain-pending -A"];
     }
 
     /// <summary>

@@ -32,9 +32,8 @@ internal static class PlanCommand
             using var cluster = options.Connect(parsed, terminal);
             var plans = await ProgressIndicator.ShowAsync(
                 terminal, "running the scheduler", PlanAsync(cluster, manifests, cancellationToken));
-            terminal.Out.Write(parsed.GetValue(output) == "json"
-                ? PlanFormatter.ToJson(plans).ToJsonString(new() { WriteIndented = true }) + "\n"
-                : PlanFormatter.Of(plans));
+            if (parsed.GetValue(output) == "json") terminal.Out.WriteJson(PlanFormatter.ToJson(plans));
+            else terminal.Out.WriteLines(plans.SelectMany(PlanFormatter.LinesOf));
             return ExitCode.Success;
         });
         return command;

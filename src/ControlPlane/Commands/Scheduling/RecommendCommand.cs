@@ -57,7 +57,7 @@ internal static class RecommendCommand
                     + $"{string.Join(", ", missing.Take(MissingNodesShown))}; start or upgrade their agents");
             }
 
-            if (json.IsWanted(parsed)) JsonOutput.Print(terminal, new() { ["items"] = ArrayOf(all.Select(JsonOf)) });
+            if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonOf(all));
             else if (all.Count > 0) Print(terminal, all);
             else terminal.Error.WriteLine($"No workloads found{(place is null ? "" : $" in namespace {place}")}.");
             return ExitCode.Success;
@@ -124,11 +124,14 @@ internal static class RecommendCommand
 
         if (all.SelectMany(one => one.Requests).Any(row => row is { Used: not null, Suggested: null }))
         {
-            terminal.Out.WriteLine("\nFor suggestions from a shorter history, lower --min-history.");
+            terminal.Out.WriteLine();
+            terminal.Out.WriteLine("For suggestions from a shorter history, lower --min-history.");
         }
     }
 
     private static JsonArray ArrayOf(IEnumerable<JsonNode?> items) => new(items.ToArray());
+
+    private static JsonObject JsonOf(List<Recommendation> all) => new() { ["items"] = ArrayOf(all.Select(JsonOf)) };
 
     private static JsonObject JsonOf(Recommendation one) => new()
     {

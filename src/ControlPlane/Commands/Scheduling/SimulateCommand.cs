@@ -155,8 +155,11 @@ internal static class SimulateCommand
         return command;
     }
 
-    private static void Print(Terminal terminal, JsonObject? document, object text) =>
-        terminal.Out.WriteLine(document?.ToJsonString(new() { WriteIndented = true }) ?? text.ToString());
+    private static void Print(Terminal terminal, JsonObject? document, object text)
+    {
+        if (document is not null) terminal.Out.WriteJson(document);
+        else terminal.Out.WriteLines($"{text}".ReplaceLineEndings("\n").Split('\n'));
+    }
 
     private static void Compare(Terminal terminal, string which, string nodesPath, string podsPath, string? teamColumn,
         string? chartPath, bool isJson)
@@ -179,7 +182,7 @@ internal static class SimulateCommand
         var shared = which == "static" ? null : Pool.Smallest(nodes, teams, runs);
         var unit = hasGpus ? "GPUs" : "cores";
         var report = new PoolReport(separate, shared, unit);
-        if (isJson) terminal.Out.WriteLine(report.ToJson().ToJsonString(new() { WriteIndented = true }));
+        if (isJson) terminal.Out.WriteJson(report.ToJson());
         else new TablePrinter(terminal.Out).Print(report.ToRows());
         if (chartPath is null) return;
         var panels = new List<PoolPanel>();

@@ -72,7 +72,7 @@ public sealed class ServerSideApplyTests(ServerFixture server) : IClassFixture<S
 
         var conflict = await Assert.ThrowsAsync<ApiException>(() => RunAsync(new(true, false, "other"), "a: '3'"));
         Assert.StartsWith("x.yaml:3: Apply failed with 1 conflict", conflict.Message);
-        Assert.Contains("--force-conflicts", ErrorFormatter.Of(conflict.Status));
+        Assert.Contains("--force-conflicts", ErrorFormatter.Of(conflict.Status).ToString());
         Assert.Equal("3", (await RunAsync(new(true, true, "other"), "a: '3'")).Text("data", "a"));
 
         async Task<JsonObject> RunAsync(ApplyMode mode, string data)
