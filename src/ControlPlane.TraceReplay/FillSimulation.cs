@@ -68,7 +68,8 @@ internal sealed class FillSimulation
 
         while (waiting.Count > 0) PlaceOldest();
         var duration = Stopwatch.GetElapsedTime(start);
-        var resource = _cluster.HasGpus ? 2 : _used[0] >= _used[1] ? 0 : 1;
+        var fullerOfCpuAndMemory = _used[0] >= _used[1] ? 0 : 1;
+        var resource = _cluster.HasGpus ? 2 : fullerOfCpuAndMemory;
         return new(_at100, Measured(_used), _cluster.FragmentationOf(_trace.Pods, resource),
             _teams.Where(team => team.Value.Asked > 0)
                 .ToDictionary(team => team.Key, team => team.Value.Used / team.Value.Asked),

@@ -18,7 +18,8 @@ internal static class UsageErrors
         {
             var isOption = unmatched.StartsWith('-');
             var known = isOption ? OptionsOf(parsed.CommandResult) : command.Subcommands.Select(one => one.Name);
-            var what = isOption ? "option" : command.Subcommands.Count > 0 ? "command" : "argument";
+            var positional = command.Subcommands.Count > 0 ? "command" : "argument";
+            var what = isOption ? "option" : positional;
             terminal.Error.WriteLine($"error: unknown {what} \"{unmatched}\"{Hints.DidYouMean(unmatched, known)}");
         }
         else

@@ -48,10 +48,12 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
             .Replace("Website", Kind, StringComparison.Ordinal);
     }
 
-    private static string PluralOf(string word) =>
-        word.EndsWith('y') && !"aeiou".Contains(word[^2]) ? $"{word[..^1]}ies"
-        : word.EndsWith('s') || word.EndsWith('x') || word.EndsWith("ch") || word.EndsWith("sh") ? $"{word}es"
-        : $"{word}s";
+    private static string PluralOf(string word)
+    {
+        if (word.EndsWith('y') && !"aeiou".Contains(word[^2])) return $"{word[..^1]}ies";
+        var endsInSibilant = word.EndsWith('s') || word.EndsWith('x') || word.EndsWith("ch") || word.EndsWith("sh");
+        return endsInSibilant ? $"{word}es" : $"{word}s";
+    }
 
     [GeneratedRegex(@"^(?=.{2,40}$)[a-z][a-z0-9]*(-[a-z0-9]+)*\z")]
     private static partial Regex NamePattern();

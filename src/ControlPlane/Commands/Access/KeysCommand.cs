@@ -174,13 +174,14 @@ internal static class KeysCommand
         ];
         new TablePrinter(terminal.Out).Print(rows);
         terminal.Out.WriteLine();
+        var unencrypted = status.EncryptionKey is null ? "plain" : "pending";
         new TablePrinter(terminal.Out).Print([
             ["SERVER", "STATE", "KEYS", "SECRETS"],
             .. status.Servers.Select(server => new[]
             {
                 server.Name, server.Reachable ? "reachable" : "unreachable",
                 server.Current ? "current" : "different",
-                server.Encrypted ? "encrypted" : status.EncryptionKey is null ? "plain" : "pending",
+                server.Encrypted ? "encrypted" : unencrypted,
             })]);
     }
 }

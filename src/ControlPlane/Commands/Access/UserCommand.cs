@@ -56,39 +56,45 @@ internal static class UserCommand
                 throw new UsageException("choose where the role applies: either --namespace NS or --all-namespaces");
             }
 
-            var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
-            var users = new UserApi(cluster.Connection);
-            await users.RequireRoleAsync(roleName, cancellationToken);
-            var level = @namespace is null ? null : await users.PodSecurityLevelAsync(@namespace, cancellationToken);
-            var authority = await users.AuthorityAsync(cancellationToken);
-            var (token, expires) = await users.IssueTokenAsync(user, duration, cancellationToken);
-
-            // Label before binding, so that the user can never create an unrestricted pod.
-            if (level == "") await users.EnforceBaselineAsync(@namespace!, cancellationToken);
-            await users.BindAsync(user, roleName, @namespace, cancellationToken);
-
-            // Queues explain why a pod is pending, but a binding in a namespace cannot grant a cluster-scoped kind.
-            var getsQueues = @namespace is not null && roleName is "view" or "edit" or "admin";
-            if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
-            var home = await users.DefaultNamespaceAsync(
-                user, roleName, @namespace, DefaultNamespaceOf(path), cancellationToken);
-            var servers = cluster.Connection.Config.Servers;
-            Write(path, KubeConfigWriter.ToYaml(
-                "controlplane", user, servers, authority, token: token, @namespace: home));
-            terminal.Out.WriteLine($"user {user} has the role {roleName} in "
-                + (@namespace is null ? "all namespaces" : $"namespace {@namespace}")
-                + (getsQueues ? ", and can read the queues" : ""));
-            if (home != @namespace) terminal.Out.WriteLine($"the kubeconfig's default namespace stays {home}");
-            terminal.Out.WriteLine(DescribePodSecurity(@namespace, level));
-            terminal.Out.WriteLine($"wrote {path}, valid until {expires}; send it over a private channel");
-            if (servers.All(server => server.IsLoopback))
-            {
-                terminal.Error.WriteLine($"warning: the server address {servers[0].Authority} works only on this host");
-            }
-
+            await AddAsync(cluster, user, roleName, duration, path, terminal, cancellationToken);
             return ExitCode.Success;
         });
         return command;
+    }
+
+    /// <summary>Grants the role, in the namespace if one was given, and writes the user's kubeconfig.</summary>
+    private static async Task AddAsync(Cluster cluster, string user, string roleName, TimeSpan duration, string path,
+        Terminal terminal, CancellationToken cancellationToken)
+    {
+        var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
+        var users = new UserApi(cluster.Connection);
+        await users.RequireRoleAsync(roleName, cancellationToken);
+        var level = @namespace is null ? null : await users.PodSecurityLevelAsync(@namespace, cancellationToken);
+        var authority = await users.AuthorityAsync(cancellationToken);
+        var (token, expires) = await users.IssueTokenAsync(user, duration, cancellationToken);
+
+        // Label before binding, so that the user can never create an unrestricted pod.
+        if (level == "") await users.EnforceBaselineAsync(@namespace!, cancellationToken);
+        await users.BindAsync(user, roleName, @namespace, cancellationToken);
+
+        // Queues explain why a pod is pending, but a binding in a namespace cannot grant a cluster-scoped kind.
+        var getsQueues = @namespace is not null && roleName is "view" or "edit" or "admin";
+        if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
+        var home = await users.DefaultNamespaceAsync(
+            user, roleName, @namespace, DefaultNamespaceOf(path), cancellationToken);
+        var servers = cluster.Connection.Config.Servers;
+        Write(path, KubeConfigWriter.ToYaml(
+            "controlplane", user, servers, authority, token: token, @namespace: home));
+        terminal.Out.WriteLine($"user {user} has the role {roleName} in "
+            + (@namespace is null ? "all namespaces" : $"namespace {@namespace}")
+            + (getsQueues ? ", and can read the queues" : ""));
+        if (home != @namespace) terminal.Out.WriteLine($"the kubeconfig's default namespace stays {home}");
+        terminal.Out.WriteLine(DescribePodSecurity(@namespace, level));
+        terminal.Out.WriteLine($"wrote {path}, valid until {expires}; send it over a private channel");
+        if (servers.All(server => server.IsLoopback))
+        {
+            terminal.Error.WriteLine($"warning: the server address {servers[0].Authority} works only on this host");
+        }
     }
 
     private static string? DefaultNamespaceOf(string kubeconfig)

@@ -72,8 +72,7 @@ internal static class DevCommand
 
             var simulatedCount = given.FindValue(AgentFlags.SimulatedNodes) ?? 0;
             var chosen = given.Get(AgentFlags.Runtime);
-            var namespaceError = Environment.IsPrivilegedProcess || chosen.Kind == AgentRuntime.Oci ? null
-                : given.Get(DevFlags.UserNamespace) ? Rootless.Enter() : "--user-namespace is false";
+            var namespaceError = EnterUserNamespace(chosen.Kind, given);
             // Read the manifests first, so that an invalid file fails before anything starts.
             var manifests = paths.Length == 0 ? [] : await Manifests.ReadAsync(paths, terminal.In, stop);
             if (isDemo) manifests = [.. Manifests.Demo(), .. manifests];
@@ -93,6 +92,13 @@ internal static class DevCommand
         return command;
     }
 
+    // Returns why the process has no user namespace, or null if it has one or needs none.
+    private static string? EnterUserNamespace(AgentRuntime runtime, Settings given)
+    {
+        if (Environment.IsPrivilegedProcess || runtime == AgentRuntime.Oci) return null;
+        return given.Get(DevFlags.UserNamespace) ? Rootless.Enter() : "--user-namespace is false";
+    }
+
     private sealed class Run(Terminal terminal, ConsoleLog log, string directory, string kubeconfig, int simulatedNodes,
         Settings given)
     {
@@ -102,18 +108,7 @@ internal static class DevCommand
             using var traces = TraceExport.Start("controlplane", log);
             await using var server = await ServerHost.StartAsync(settings, log, stop);
             AdminKubeConfig.Write(kubeconfig, [server.Url], server.Identity);
-            terminal.Out.WriteLine(
-                $"Ready: {Address(server.Url)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
-            terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
-            if (server.NewDashboardLink("127.0.0.1") is { } login) terminal.Out.WriteLine($"Dashboard: {login}");
-            if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
-            if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, directory, terminal.Out);
-            if (simulatedNodes > 0)
-            {
-                terminal.Out.WriteLine(
-                    $"Nodes: {AgentOptions.DefaultNodeName} runs pods; {simulatedNodes} simulated nodes run "
-                        + "nothing and get the pods that do not fit on it");
-            }
+            PrintReady(server);
 
             await using var connector = Connect(server, new(AgentOptions.DefaultNodeName), log);
             await using var simulatedConnector =
@@ -168,6 +163,22 @@ internal static class DevCommand
             }
 
             return code;
+        }
+
+        private void PrintReady(ServerHost server)
+        {
+            terminal.Out.WriteLine(
+                $"Ready: {Address(server.Url)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
+            terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
+            if (server.NewDashboardLink("127.0.0.1") is { } login) terminal.Out.WriteLine($"Dashboard: {login}");
+            if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
+            if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, directory, terminal.Out);
+            if (simulatedNodes > 0)
+            {
+                terminal.Out.WriteLine(
+                    $"Nodes: {AgentOptions.DefaultNodeName} runs pods; {simulatedNodes} simulated nodes run "
+                        + "nothing and get the pods that do not fit on it");
+            }
         }
 
         private void PrintNextSteps() => terminal.Out.WriteLines(

@@ -94,9 +94,15 @@ internal static class UninstallCommand
         }
 
         var path = directory.FullPath;
-        terminal.Out.WriteLine(!deletesData ? $"Kept {path}. To delete it, run this with --data and --delete-data"
-            : directory.Delete() is { Count: > 0 } rest ? $"Deleted the data in {path}; kept {string.Join(", ", rest)}"
-            : $"Deleted {path}");
+        if (!deletesData)
+        {
+            terminal.Out.WriteLine($"Kept {path}. To delete it, run this with --data and --delete-data");
+            return;
+        }
+
+        var kept = directory.Delete();
+        terminal.Out.WriteLine(
+            kept.Count > 0 ? $"Deleted the data in {path}; kept {string.Join(", ", kept)}" : $"Deleted {path}");
     }
 
     private static async Task SystemctlAsync(string[] arguments)

@@ -12,13 +12,7 @@ internal static class ApplyCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var files = new Option<string[]>("--filename", "-f")
-        {
-            Description = "File, directory, or - for standard input; can be repeated",
-            HelpName = "FILE|DIR|-",
-            AllowMultipleArgumentsPerToken = false,
-            DefaultValueFactory = _ => [],
-        };
+        var files = FilesOption();
         var plain = new Argument<string[]>("files")
         {
             Description = "Files or directories, as with -f",
@@ -41,11 +35,7 @@ internal static class ApplyCommand
         {
             Description = "With --server-side, take over fields that other managers own",
         };
-        var manager = new Option<string?>("--field-manager")
-        {
-            Description = "The name under which the applied fields are owned; by default the name that kubectl uses",
-            HelpName = "NAME",
-        };
+        var manager = FieldManagerOption();
         var command =
             new CommandWithExamples("apply", "Create or update objects from manifest files.", """
             controlplane apply pi.yaml                    # one file
@@ -84,6 +74,20 @@ internal static class ApplyCommand
         });
         return command;
     }
+
+    private static Option<string[]> FilesOption() => new("--filename", "-f")
+    {
+        Description = "File, directory, or - for standard input; can be repeated",
+        HelpName = "FILE|DIR|-",
+        AllowMultipleArgumentsPerToken = false,
+        DefaultValueFactory = _ => [],
+    };
+
+    private static Option<string?> FieldManagerOption() => new("--field-manager")
+    {
+        Description = "The name under which the applied fields are owned; by default the name that kubectl uses",
+        HelpName = "NAME",
+    };
 
     /// <summary>Applies all manifests and prints one line for each. A failure does not stop the others.</summary>
     public static async Task<(IReadOnlyList<Applied> Applied, int Failures)> RunAsync(

@@ -31,14 +31,7 @@ internal static class DeleteCommand
             HelpName = "LABELS",
         };
         var all = new Option<bool>("--all") { Description = "Delete all objects of RESOURCE in the namespace" };
-        var cascade = new Option<string>("--cascade")
-        {
-            Description = "Policy for dependents: background (deleted afterward), foreground (deleted "
-                + "first) or orphan (kept)",
-            HelpName = "HOW",
-            DefaultValueFactory = _ => "background",
-        };
-        cascade.AcceptOnlyFromAmong("background", "foreground", "orphan");
+        var cascade = CascadeOption();
         var grace = new Option<long?>("--grace-period")
         {
             Description = "Seconds before containers are killed; 0 kills immediately (default: the pod's setting)",
@@ -84,6 +77,19 @@ internal static class DeleteCommand
                 cluster, targets, query, parsed.GetValue(wait), parsed.GetValue(ignore), terminal, cancellationToken);
         });
         return command;
+    }
+
+    private static Option<string> CascadeOption()
+    {
+        var cascade = new Option<string>("--cascade")
+        {
+            Description = "Policy for dependents: background (deleted afterward), foreground (deleted "
+                + "first) or orphan (kept)",
+            HelpName = "HOW",
+            DefaultValueFactory = _ => "background",
+        };
+        cascade.AcceptOnlyFromAmong("background", "foreground", "orphan");
+        return cascade;
     }
 
     private static async Task<int> RunAsync(Cluster cluster, IReadOnlyList<ResourceKey> targets,

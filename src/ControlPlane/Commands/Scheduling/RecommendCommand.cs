@@ -112,8 +112,7 @@ internal static class RecommendCommand
         rows.AddRange(all.SelectMany(one => one.Requests, (one, row) => (string[])
         [
             one.Workload.Namespace!, one.Name, row.Container, row.Resource, row.Requested?.ToString() ?? "<none>",
-            row.Used?.ToString() ?? "-", row.Suggested is null ? "-" : row.IsChange ? $"{row.Suggested}" : "keep",
-            HumanDuration.Format(one.History),
+            row.Used?.ToString() ?? "-", SuggestionOf(row), HumanDuration.Format(one.History),
         ]));
         new TablePrinter(terminal.Out).Print(rows);
         foreach (var one in all.Where(one => one.Notes.Count > 0 || one.Patch is not null))
@@ -128,6 +127,13 @@ internal static class RecommendCommand
             terminal.Out.WriteLine("For suggestions from a shorter history, lower --min-history.");
         }
     }
+
+    private static string SuggestionOf(RequestSizing row) => row switch
+    {
+        { Suggested: null } => "-",
+        { IsChange: true } => $"{row.Suggested}",
+        _ => "keep",
+    };
 
     private static JsonArray ArrayOf(IEnumerable<JsonNode?> items) => new(items.ToArray());
 
