@@ -103,7 +103,8 @@ internal static class PreferenceScoring
         for (var row = 0; row < part.Length; row++)
         {
             // With no matching pods, all domains score the same, and higher than nodes in no domain.
-            part[row] = part[row] == Outside ? 0 : most == 0 ? 1 : most + least - part[row];
+            if (part[row] == Outside) part[row] = 0;
+            else part[row] = most == 0 ? 1 : most + least - part[row];
         }
     }
 

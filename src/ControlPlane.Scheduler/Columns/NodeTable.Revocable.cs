@@ -18,8 +18,12 @@ public sealed partial class NodeTable
     public bool IsRevocable(int resource) => resource == _revocableCpu || resource == _revocableMemory;
 
     /// <summary>Returns the regular column of a revocable one, and any other column unchanged.</summary>
-    public int RegularOf(int resource) =>
-        resource == _revocableCpu ? CpuResource : resource == _revocableMemory ? MemoryResource : resource;
+    public int RegularOf(int resource)
+    {
+        if (resource == _revocableCpu) return CpuResource;
+        if (resource == _revocableMemory) return MemoryResource;
+        return resource;
+    }
 
     /// <summary>Returns the revocable column of CPU or memory, and any other column unchanged.</summary>
     public int RevocableOf(int resource)
@@ -30,7 +34,9 @@ public sealed partial class NodeTable
             _revocableMemory = ResourceId("revocable memory");
         }
 
-        return resource == CpuResource ? _revocableCpu : resource == MemoryResource ? _revocableMemory : resource;
+        if (resource == CpuResource) return _revocableCpu;
+        if (resource == MemoryResource) return _revocableMemory;
+        return resource;
     }
 
     /// <summary>Moves the CPU and memory of some requests to the revocable columns.</summary>

@@ -116,8 +116,7 @@ public sealed partial class NodeTable
         var isHostPort = name.StartsWith(HostPortPrefix, StringComparison.Ordinal);
         _isHostPort.Add(isHostPort);
         if (!isHostPort) NamedResourceCount++;
-        var ports = name == DynamicPortsName ? DynamicPortCount
-            : !isHostPort ? 0 : name.Contains('@') ? 1 : AddressesPerPort;
+        var ports = PortCountOf(name, isHostPort);
         _allocatableMax.Add(ports);
         _totals.Add(0);
         if (id == _free.Length)
@@ -131,6 +130,15 @@ public sealed partial class NodeTable
         _allocatable[id] = new long[_attributes.Length];
         if (isHostPort) Array.Fill(_allocatable[id], ports);
         return id;
+    }
+
+    // Returns every node's capacity of a port resource, and 0 for any other resource.
+    private static int PortCountOf(string name, bool isHostPort)
+    {
+        if (name == DynamicPortsName) return DynamicPortCount;
+        if (!isHostPort) return 0;
+        var isOfOneAddress = name.Contains('@');
+        return isOfOneAddress ? 1 : AddressesPerPort;
     }
 
     /// <summary>

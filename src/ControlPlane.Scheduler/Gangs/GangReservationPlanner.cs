@@ -22,7 +22,7 @@ public static class GangReservationPlanner
     {
         var version = table.AvailabilityVersion;
         var places = new Stack<(int Pod, int Row, GpuSet Gpus)>();
-        var taken = new Dictionary<(int Row, int Resource), long>();
+        var tally = new Tally(table, reservedOn);
         gang.TryPlace(TryReserve, UndoLast);
         ImmutableArray<(int Pod, int Row)> chosen = [.. places.Reverse().Select(place => (place.Pod, place.Row))];
         while (places.Count > 0) UndoLast();
@@ -33,11 +33,12 @@ public static class GangReservationPlanner
         {
             var wanted = pods[pod];
             // Put identical pods on the same node while it has free capacity, and only then scan all nodes.
-            var row = places.TryPeek(out var last) && ReferenceEquals(wanted, pods[last.Pod])
-                && wanted.Affinity.Rules.IsEmpty && ShortfallOf(wanted, last.Row) == 0 ? last.Row : BestRowFor(wanted);
+            var staysOnNode = places.TryPeek(out var last) && ReferenceEquals(wanted, pods[last.Pod])
+                && wanted.Affinity.Rules.IsEmpty && tally.ShortfallOf(wanted, last.Row) == 0;
+            var row = staysOnNode ? last.Row : tally.BestRowFor(wanted);
             if (row == BestFit.None) return false;
             places.Push((pod, row, wanted.Assign(table, row)));
-            Count(wanted, row, 1);
+            tally.Count(wanted, row, 1);
             return true;
         }
 
@@ -45,18 +46,24 @@ public static class GangReservationPlanner
         {
             var (pod, row, gpus) = places.Pop();
             pods[pod].Unassign(table, row, gpus);
-            Count(pods[pod], row, -1);
+            tally.Count(pods[pod], row, -1);
         }
+    }
 
-        void Count(PodClass wanted, int row, int sign)
+    /// <summary>What the gang has reserved so far, and how far each node is from fitting one more pod.</summary>
+    private readonly struct Tally(NodeTable table, Func<int, int, long> reservedOn)
+    {
+        private readonly Dictionary<(int Row, int Resource), long> _taken = [];
+
+        public void Count(PodClass wanted, int row, int sign)
         {
             foreach (var (resource, amount) in wanted.Dimensions)
             {
-                taken[(row, resource)] = taken.GetValueOrDefault((row, resource)) + (sign * amount);
+                _taken[(row, resource)] = _taken.GetValueOrDefault((row, resource)) + (sign * amount);
             }
         }
 
-        int BestRowFor(PodClass wanted)
+        public int BestRowFor(PodClass wanted)
         {
             var open = wanted.FeasibleRows(table);
             var best = BestFit.None;
@@ -77,13 +84,13 @@ public static class GangReservationPlanner
 
         // Returns the largest fraction of any of the node's resources that must be freed, or null if the node is too
         // small.
-        double? ShortfallOf(PodClass wanted, int row)
+        public double? ShortfallOf(PodClass wanted, int row)
         {
             var shortfall = 0.0;
             foreach (var (resource, amount) in wanted.Dimensions)
             {
                 var whole = table.AllocatableOf(row, resource);
-                if (whole - reservedOn(row, resource) - taken.GetValueOrDefault((row, resource)) < amount) return null;
+                if (whole - reservedOn(row, resource) - _taken.GetValueOrDefault((row, resource)) < amount) return null;
                 shortfall = Math.Max(shortfall, (amount - table.FreeOf(row, resource)) / (double)whole);
             }
 

@@ -77,11 +77,18 @@ public static class VictimSearch
 
             var victims = VictimsOf(shortfall, holders, isAllowed, preemptor.Guarantee, out var protectedCount);
             losses.SeenAt[row] = tree.Table.VersionOf(row);
-            losses.Least[row] = victims is null ? RowLosses.Infeasible : victims.Count == 0 ? Int128.MinValue
-                : RowLosses.RankOf(protectedCount, victims.Max(victim => victim.Loss),
-                    victims.Sum(victim => 1 + victim.Holder.CompanionCount));
+            losses.Least[row] = RankOf(victims, protectedCount);
             return victims?.Select(victim => victim.Holder.Pod);
         }
+    }
+
+    private static Int128 RankOf<T>(List<(Loss Loss, VictimCandidate<T> Holder)>? victims, int protectedCount)
+    {
+        if (victims is null) return RowLosses.Infeasible;
+        if (victims.Count == 0) return Int128.MinValue;
+        var worstLoss = victims.Max(victim => victim.Loss);
+        var podCount = victims.Sum(victim => 1 + victim.Holder.CompanionCount);
+        return RowLosses.RankOf(protectedCount, worstLoss, podCount);
     }
 
     private static List<(Loss Loss, VictimCandidate<T> Holder)>? VictimsOf<T>(Shortfall shortfall,

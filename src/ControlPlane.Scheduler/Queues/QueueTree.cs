@@ -350,7 +350,8 @@ public sealed class QueueTree
         foreach (var child in node.Children)
         {
             // Blocked children are not scaled, since holding the parent back for them would help no queue.
-            var scale = !child.IsOpen ? 1 : child.Level > 0 ? least / child.Level : 0;
+            var scale = 1.0;
+            if (child.IsOpen) scale = child.Level > 0 ? least / child.Level : 0;
             for (var slot = 0; slot < _resources.Count && slot < child.Vector.Length; slot++)
             {
                 node.Vector[slot] += child.Vector[slot] * scale;

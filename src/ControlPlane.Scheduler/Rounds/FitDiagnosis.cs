@@ -73,12 +73,13 @@ public sealed record FitDiagnosis(
     /// <summary>
     /// Formats the message: <c>0/5 nodes are available: 2 Insufficient cpu, 3 node(s) were unschedulable.</c>
     /// </summary>
-    public override string ToString() => NodeCount == 0
-        ? "no nodes available to schedule pods"
-        : Obstacle is not null ? $"0/{NodeCount} nodes are available: {Obstacle}."
-        : $"0/{NodeCount} nodes are available: "
-            + string.Join(", ", Reasons.Select(reason => $"{reason.Value} {reason.Key}").Order(StringComparer.Ordinal))
-            + ".";
+    public override string ToString()
+    {
+        if (NodeCount == 0) return "no nodes available to schedule pods";
+        var causes = Obstacle ?? string.Join(
+            ", ", Reasons.Select(reason => $"{reason.Value} {reason.Key}").Order(StringComparer.Ordinal));
+        return $"0/{NodeCount} nodes are available: {causes}.";
+    }
 }
 
 /// <summary>The reasons why a pod does not fit one node.</summary>
@@ -97,10 +98,16 @@ public sealed record NearestFit(string NodeName, string? Rejection, ImmutableArr
     /// would have to give up. 1 means that the node has capacity but excludes the pod. Above 1, neither change alone is
     /// enough.
     /// </summary>
-    internal double Distance => Rejection is not null
-        ? 1 + Shortages.Length
-        : Shortages.IsEmpty ? 0
-            : Shortages.Max(shortage => shortage.Free > 0 ? 1 - ((double)shortage.Free / shortage.Requested) : 1.5);
+    internal double Distance
+    {
+        get
+        {
+            if (Rejection is not null) return 1 + Shortages.Length;
+            if (Shortages.IsEmpty) return 0;
+            return Shortages.Max(
+                shortage => shortage.Free > 0 ? 1 - ((double)shortage.Free / shortage.Requested) : 1.5);
+        }
+    }
 
     /// <param name="interPodReason">The reason why inter-pod rules exclude the row, or null.</param>
     internal static NearestFit Of(

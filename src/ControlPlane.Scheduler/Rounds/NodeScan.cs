@@ -27,9 +27,12 @@ internal readonly ref struct NodeScan(PodClass pod, Demand demand, CpuPacking? p
     /// <summary>
     /// Returns the score that <see cref="Choose"/> gives a row, or <see cref="long.MaxValue"/> if it does not fit.
     /// </summary>
-    public long ScoreOf(int row) => !Demand.Fits(row) ? long.MaxValue
-        : packing is not null ? packing.ScoreOf(pod.Shape, state, Demand, row)
-        : pod.IsSpreading ? ~Demand.FreeOf(row) : Demand.FreeOf(row);
+    public long ScoreOf(int row)
+    {
+        if (!Demand.Fits(row)) return long.MaxValue;
+        if (packing is not null) return packing.ScoreOf(pod.Shape, state, Demand, row);
+        return pod.IsSpreading ? ~Demand.FreeOf(row) : Demand.FreeOf(row);
+    }
 
     /// <summary>Returns the eligible rows that pass the <see cref="NodePrefilter"/>.</summary>
     public ReadOnlySpan<byte> Prefilter(NodeTable table, ReadOnlySpan<byte> eligible) =>
