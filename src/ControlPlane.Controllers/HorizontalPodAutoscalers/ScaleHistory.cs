@@ -22,10 +22,14 @@ internal sealed record ScalingRules(TimeSpan Stabilization, bool IsLeastChange, 
 
     public static ScalingRules DownOf(ScaleBehavior? behavior) => Of(behavior?.ScaleDown, Down);
 
-    private static ScalingRules Of(ScaleRules? rules, ScalingRules standard) => rules is null ? standard : new(
-        rules.StabilizationWindowSeconds is { } seconds ? Saturating.Seconds(seconds) : standard.Stabilization,
-        rules.SelectPolicy == "Min",
-        rules.SelectPolicy == "Disabled" ? [] : rules.Policies.IsEmpty ? standard.Policies : rules.Policies);
+    private static ScalingRules Of(ScaleRules? rules, ScalingRules standard)
+    {
+        if (rules is null) return standard;
+        var stabilization =
+            rules.StabilizationWindowSeconds is { } seconds ? Saturating.Seconds(seconds) : standard.Stabilization;
+        var policies = rules.Policies.IsEmpty ? standard.Policies : rules.Policies;
+        return new(stabilization, rules.SelectPolicy == "Min", rules.SelectPolicy == "Disabled" ? [] : policies);
+    }
 }
 
 /// <summary>
@@ -49,7 +53,7 @@ internal sealed class ScaleHistory
         var longest = up.Stabilization > down.Stabilization ? up.Stabilization : down.Stabilization;
         _proposals.RemoveAll(proposal => proposal.At <= now - longest);
         _proposals.Add((now, proposed));
-        return current < lowest ? lowest : current > highest ? highest : current;
+        return Math.Clamp(current, lowest, highest);
     }
 
     /// <summary>

@@ -71,8 +71,12 @@ internal sealed class IndexSet
         return isValid;
     }
 
-    public IndexSet Union(IndexSet other) =>
-        other.Count == 0 ? this : Count == 0 ? other : Merge([.. _intervals, .. other._intervals]);
+    public IndexSet Union(IndexSet other)
+    {
+        if (other.Count == 0) return this;
+        if (Count == 0) return other;
+        return Merge([.. _intervals, .. other._intervals]);
+    }
 
     public bool Contains(int index)
     {

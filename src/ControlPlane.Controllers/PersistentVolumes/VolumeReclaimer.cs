@@ -54,12 +54,12 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         var isSurplus = claim?.Metadata.Uid != uid
             || (claim.Spec.VolumeName is { Length: > 0 } bound && bound != volume.Metadata.Name);
         if (isSurplus && VolumeFit.HasExternalDeleter(volume)) return "Released";
+        if (claim?.Metadata.Uid == uid) return "Bound";
 
         // A claim missing from the cache may just be late. If the volume was already Bound, the claim was
         // force-deleted.
-        return claim?.Metadata.Uid == uid ? "Bound"
-            : volume.Status.Phase == "Bound" ? "Released"
-            : volume.Status.Phase ?? "Pending";
+        if (volume.Status.Phase == "Bound") return "Released";
+        return volume.Status.Phase ?? "Pending";
     }
 
     private static void RemoveFinalizers(Plan plan, PersistentVolume volume, string phase, World world)

@@ -119,11 +119,7 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
         var (kind, name, state) = dependency;
         var problem = kind switch
         {
-            "job" when world.Get<Job>(place, name) is { Metadata.IsBeingDeleted: false } job =>
-                job.IsComplete ? null
-                : job.IsFailed && state != "Started" ? "failed; fix it, or delete it and apply it again"
-                : state == "Complete" ? "has not completed"
-                : job.IsFailed ? null : OfPods(true, 1, job.Status.Ready ?? 0, world.OwnedBy<Pod>(job)),
+            "job" when world.Get<Job>(place, name) is { Metadata.IsBeingDeleted: false } job => OfJob(job),
             "deployment" when world.Get<Deployment>(place, name) is { Status: var status } deployment => OfPods(
                 status.ObservedGeneration >= deployment.Metadata.Generation
                     && (isReplacement || status.UpdatedReplicas == status.Replicas),
@@ -137,13 +133,22 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
         };
         return problem is null ? null : $"{kind}/{name}, which {problem}";
 
+        string? OfJob(Job job)
+        {
+            if (job.IsComplete) return null;
+            if (job.IsFailed) return state == "Started" ? null : "failed; fix it, or delete it and apply it again";
+            if (state == "Complete") return "has not completed";
+            return OfPods(isUpdated: true, wanted: 1, job.Status.Ready ?? 0, world.OwnedBy<Pod>(job));
+        }
+
         string? OfPods(bool isUpdated, int wanted, int ready, IEnumerable<Pod> pods)
         {
             var count = state == "Ready" ? ready
                 : pods.Count(pod => pod is { Metadata.IsBeingDeleted: false, Status.Phase: "Running" });
-            return !isUpdated ? "is being updated"
-                : count >= (isReplacement ? Math.Min(1, wanted) : wanted) ? null
-                : state == "Ready" ? "is not ready" : "has not started";
+            if (!isUpdated) return "is being updated";
+            var needed = isReplacement ? Math.Min(1, wanted) : wanted;
+            if (count >= needed) return null;
+            return state == "Ready" ? "is not ready" : "has not started";
         }
     }
 }

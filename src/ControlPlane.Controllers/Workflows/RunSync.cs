@@ -34,6 +34,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
         var results = isPlanned ? steps.ConvertAll(step => Advance(step, _recorded[step.Name])) : BeginAttempt(steps);
         var failed = results.FindAll(step => step.Phase == "Failed");
         var isFinished = results.All(step => step.HasEnded);
+        var outcome = failed.Count > 0 ? "Failed" : "Succeeded";
         var problems = failed
             .Concat(results.Concat(_items).Where(step => step is { Phase: "Pending", Message: not null }))
             .Select(step => $"step {step.DisplayName} {(step.HasEnded ? "failed" : "cannot start")}: {step.Message}")
@@ -43,7 +44,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
             Status = new()
             {
                 Attempt = run.Spec.Attempt,
-                Phase = !isFinished ? "Running" : failed.Count > 0 ? "Failed" : "Succeeded",
+                Phase = isFinished ? outcome : "Running",
                 Message = problems.Count == 0 ? null : Excerpt.Of(string.Join("; ", problems), MessageLengthMax),
                 CompletionTime = isFinished ? world.Now : null,
                 Steps = [.. results],

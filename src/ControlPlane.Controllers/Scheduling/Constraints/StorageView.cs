@@ -64,7 +64,8 @@ internal sealed class StorageView(
         var all = list(PersistentVolume.Resource).Select(one => one.As<PersistentVolume>());
         var matching = VolumeFit.Matching(all, claim)
             .Where(volume => !_assumedClaims.TryGetValue(volume, out var uid) || uid == claim.Metadata.Uid).ToList();
-        return matching.Find(IsReserved) is { } reserved ? [reserved] : claim.SelectedNode is null ? matching : [];
+        if (matching.Find(IsReserved) is { } reserved) return [reserved];
+        return claim.SelectedNode is null ? matching : [];
     }
 
     /// <summary>Returns a test of whether a class can provision a claim for a node.</summary>

@@ -68,10 +68,7 @@ internal sealed class VolumeConstraints(
         {
             if (volume.ClaimNameIn(pod.Metadata.Name) is not { } name) continue;
             var claim = find(PersistentVolumeClaim.Resource, pod.Metadata.Namespace, name)?.As<PersistentVolumeClaim>();
-            var obstacle = volume.Ephemeral is null ? null
-                : claim is null
-                    ? $"waiting for ephemeral volume controller to create the persistentvolumeclaim \"{name}\""
-                : EphemeralVolumeSource.OwnershipError(pod.Metadata, claim.Metadata);
+            var obstacle = volume.Ephemeral is null ? null : EphemeralObstacleOf(claim, name, pod);
             obstacle ??= ObstacleOf(claim, name) ?? ConflictOf(claim!, pod);
             if (obstacle is not null) return constraints with { Obstacle = obstacle };
             if (PlaceOf(claim!) is { } place)
@@ -84,6 +81,10 @@ internal sealed class VolumeConstraints(
         var filter = new Lazy<VolumeFilter>(() => FilterFor(pod));
         return constraints with { VolumeFilter = node => filter.Value.RejectionReason(node) };
     }
+
+    private static string? EphemeralObstacleOf(PersistentVolumeClaim? claim, string name, Pod pod) => claim is null
+        ? $"waiting for ephemeral volume controller to create the persistentvolumeclaim \"{name}\""
+        : EphemeralVolumeSource.OwnershipError(pod.Metadata, claim.Metadata);
 
     private bool IsSinglePod(PersistentVolumeClaim claim) =>
         EnforcesSinglePod && claim.Spec.AccessModes.Contains("ReadWriteOncePod");

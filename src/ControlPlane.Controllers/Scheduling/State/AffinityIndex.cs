@@ -95,129 +95,13 @@ internal sealed class AffinityIndex(NodeTable nodes)
     /// <param name="key">Receives a key that is equal for pods with the same result.</param>
     public AffinityProfile Of(Pod pod, PlacementConstraints constraints, Gang? gang, out string key)
     {
-        var text = new StringBuilder();
-        var @namespace = pod.Metadata.Namespace ?? "";
-        var sets = ImmutableArray.CreateBuilder<PodSet>();
-        var rules = ImmutableArray.CreateBuilder<InterPodRule>();
-        var preferences = ImmutableArray.CreateBuilder<PodPreference>();
-        var spreads = ImmutableArray.CreateBuilder<SpreadPreference>();
-        for (; gang is not null; gang = gang.Parent)
-        {
-            if (gang.Together is not { } together) continue;
-            sets.Add(together.Pods);
-            rules.Add(together);
-            text.Append("\ntogether ").Append(together.Name);
-        }
-
-        AddSpreads();
-        if (pod.Spec.Affinity?.PodAffinity is { } affinity) AddAffinity(affinity);
-        if (pod.Spec.Affinity?.PodAntiAffinity is { } antiAffinity) AddAntiAffinity(antiAffinity);
-        if (_selections.Count > 0) AddOthers();
-        key = text.ToString();
-        var nodePreferences = NodePreferencesOf(pod);
-        return key.Length == 0 && nodePreferences.IsEmpty ? AffinityProfile.None : new()
-        {
-            Sets = [.. sets.Distinct()],
-            Rules = rules.ToImmutable(),
-            NodePreferences = nodePreferences,
-            PodPreferences = preferences.ToImmutable(),
-            SpreadPreferences = spreads.ToImmutable(),
-        };
-
-        void AddSpreads()
-        {
-            foreach (var spread in pod.Spec.TopologySpreadConstraints)
-            {
-                var selection = Find([PodTerm.Of(spread, pod)], isForSpread: true);
-                var topology = nodes.TopologyOf(spread.TopologyKey);
-                var honorsSelector = spread.NodeAffinityPolicy != "Ignore";
-                var honorsTaints = spread.NodeTaintsPolicy == "Honor";
-                var counted = new NodeFilter(nodes, node => constraints.HasSpreadLabels(node)
-                    && (!honorsSelector || constraints.IsSelected(node))
-                    && (!honorsTaints || constraints.ToleratesAll(node)));
-                var isHard = spread.WhenUnsatisfiable == "DoNotSchedule";
-                text.Append($"\nspread {selection.Number} {spread.TopologyKey} {honorsSelector} {honorsTaints}");
-                if (isHard)
-                {
-                    text.Append($" {spread.MaxSkew} {spread.MinDomains}");
-                    rules.Add(new SpreadRule(selection.Pods, topology, counted,
-                        spread.MaxSkew, spread.MinDomains ?? 1, selection.Selects(pod, LabelsOf)));
-                }
-                else
-                {
-                    spreads.Add(new(selection.Pods, topology, counted));
-                }
-            }
-        }
-
-        void AddAffinity(PodAffinity podAffinity)
-        {
-            var required = podAffinity.RequiredDuringSchedulingIgnoredDuringExecution;
-            if (!required.IsEmpty)
-            {
-                // A single pod must match all terms, regardless of their topology keys.
-                var selection = Find([.. required.Select(term => PodTerm.Of(term, pod))], isForSpread: false);
-                var isMember = selection.Selects(pod, LabelsOf);
-                text.Append($"\nnear {selection.Number} {isMember}");
-                foreach (var term in required)
-                {
-                    text.Append(' ').Append(term.TopologyKey);
-                    rules.Add(new AffinityRule(selection.Pods, nodes.TopologyOf(term.TopologyKey), isMember));
-                    // Required affinity is symmetric: the selected pods prefer to be near this one.
-                    Register(term, weight: 1);
-                }
-            }
-
-            foreach (var preference in podAffinity.PreferredDuringSchedulingIgnoredDuringExecution) AddPreference(
-                preference, preference.Weight);
-        }
-
-        void AddAntiAffinity(PodAffinity podAffinity)
-        {
-            foreach (var term in podAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
-            {
-                var selection = Register(term, weight: 0);
-                rules.Add(new AntiAffinityRule(
-                    selection.Pods, nodes.TopologyOf(term.TopologyKey), isFromExistingPods: false));
-            }
-
-            foreach (var preference in podAffinity.PreferredDuringSchedulingIgnoredDuringExecution) AddPreference(
-                preference, -preference.Weight);
-        }
-
-        void AddPreference(WeightedPodAffinityTerm preference, int weight)
-        {
-            var selection = Register(preference.PodAffinityTerm, weight);
-            preferences.Add(new(selection.Pods, nodes.TopologyOf(preference.PodAffinityTerm.TopologyKey), weight));
-        }
-
-        // Registers the term with the pods that it selects.
-        PodSelection Register(PodAffinityTerm term, int weight)
-        {
-            var selection = Find([PodTerm.Of(term, pod)], isForSpread: false);
-            sets.Add(selection.HoldersOf(new(@namespace, nodes.TopologyOf(term.TopologyKey), weight), out var isNew));
-            text.Append($"\nasks {selection.Number} {@namespace} {term.TopologyKey} {weight}");
-            if (!isNew) return selection;
-            _changed.Add(selection);
-            _referrerCount++;
-            return selection;
-        }
-
-        void AddOthers()
-        {
-            foreach (var selection in SelectionsOf(pod))
-            {
-                // Terms are only ever added, so their count identifies the set that applies to the pod.
-                text.Append($"\nis {selection.Number} {selection.Referrers.Count}");
-                sets.Add(selection.Pods);
-                foreach (var ((holder, topology, weight), holders) in selection.Referrers)
-                {
-                    if (weight != 0) preferences.Add(new(holders, topology, weight));
-                    else if (Ignores(@namespace, holder)) text.Append(" but ").Append(holder);
-                    else rules.Add(new AntiAffinityRule(holders, topology, isFromExistingPods: true));
-                }
-            }
-        }
+        var profile = new ProfileBuilder(this, nodes, pod, constraints);
+        profile.AddGangs(gang);
+        profile.AddSpreads();
+        if (pod.Spec.Affinity?.PodAffinity is { } affinity) profile.AddAffinity(affinity);
+        if (pod.Spec.Affinity?.PodAntiAffinity is { } antiAffinity) profile.AddAntiAffinity(antiAffinity);
+        if (_selections.Count > 0) profile.AddTermsOfOtherPods();
+        return profile.Build(NodePreferencesOf(pod), out key);
     }
 
     private bool Ignores(string @namespace, string holder)
@@ -262,4 +146,143 @@ internal sealed class AffinityIndex(NodeTable nodes)
 
     private IReadOnlyDictionary<string, string>? LabelsOf(string @namespace) =>
         _namespaces.GetValueOrDefault(@namespace);
+
+    /// <summary>Collects the rules and preferences of one pod, and the key that identifies them.</summary>
+    private sealed class ProfileBuilder(AffinityIndex index, NodeTable nodes, Pod pod, PlacementConstraints constraints)
+    {
+        private readonly StringBuilder _key = new();
+        private readonly string _namespace = pod.Metadata.Namespace ?? "";
+        private readonly ImmutableArray<PodSet>.Builder _sets = ImmutableArray.CreateBuilder<PodSet>();
+        private readonly ImmutableArray<InterPodRule>.Builder _rules = ImmutableArray.CreateBuilder<InterPodRule>();
+        private readonly ImmutableArray<PodPreference>.Builder _preferences =
+            ImmutableArray.CreateBuilder<PodPreference>();
+        private readonly ImmutableArray<SpreadPreference>.Builder _spreads =
+            ImmutableArray.CreateBuilder<SpreadPreference>();
+
+        /// <summary>Adds the topology rules of a gang and of its ancestors.</summary>
+        public void AddGangs(Gang? gang)
+        {
+            for (; gang is not null; gang = gang.Parent)
+            {
+                if (gang.Together is not { } together) continue;
+                _sets.Add(together.Pods);
+                _rules.Add(together);
+                _key.Append("\ntogether ").Append(together.Name);
+            }
+        }
+
+        public void AddSpreads()
+        {
+            foreach (var spread in pod.Spec.TopologySpreadConstraints)
+            {
+                var selection = index.Find([PodTerm.Of(spread, pod)], isForSpread: true);
+                var topology = nodes.TopologyOf(spread.TopologyKey);
+                var honorsSelector = spread.NodeAffinityPolicy != "Ignore";
+                var honorsTaints = spread.NodeTaintsPolicy == "Honor";
+                var counted = new NodeFilter(nodes, node => constraints.HasSpreadLabels(node)
+                    && (!honorsSelector || constraints.IsSelected(node))
+                    && (!honorsTaints || constraints.ToleratesAll(node)));
+                var isHard = spread.WhenUnsatisfiable == "DoNotSchedule";
+                _key.Append($"\nspread {selection.Number} {spread.TopologyKey} {honorsSelector} {honorsTaints}");
+                if (isHard)
+                {
+                    _key.Append($" {spread.MaxSkew} {spread.MinDomains}");
+                    _rules.Add(new SpreadRule(selection.Pods, topology, counted,
+                        spread.MaxSkew, spread.MinDomains ?? 1, selection.Selects(pod, index.LabelsOf)));
+                }
+                else
+                {
+                    _spreads.Add(new(selection.Pods, topology, counted));
+                }
+            }
+        }
+
+        public void AddAffinity(PodAffinity podAffinity)
+        {
+            var required = podAffinity.RequiredDuringSchedulingIgnoredDuringExecution;
+            if (!required.IsEmpty)
+            {
+                // A single pod must match all terms, regardless of their topology keys.
+                var selection = index.Find([.. required.Select(term => PodTerm.Of(term, pod))], isForSpread: false);
+                var isMember = selection.Selects(pod, index.LabelsOf);
+                _key.Append($"\nnear {selection.Number} {isMember}");
+                foreach (var term in required)
+                {
+                    _key.Append(' ').Append(term.TopologyKey);
+                    _rules.Add(new AffinityRule(selection.Pods, nodes.TopologyOf(term.TopologyKey), isMember));
+                    // Required affinity is symmetric: the selected pods prefer to be near this one.
+                    Register(term, weight: 1);
+                }
+            }
+
+            foreach (var preference in podAffinity.PreferredDuringSchedulingIgnoredDuringExecution)
+            {
+                AddPreference(preference, preference.Weight);
+            }
+        }
+
+        public void AddAntiAffinity(PodAffinity podAffinity)
+        {
+            foreach (var term in podAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
+            {
+                var selection = Register(term, weight: 0);
+                _rules.Add(new AntiAffinityRule(
+                    selection.Pods, nodes.TopologyOf(term.TopologyKey), isFromExistingPods: false));
+            }
+
+            foreach (var preference in podAffinity.PreferredDuringSchedulingIgnoredDuringExecution)
+            {
+                AddPreference(preference, -preference.Weight);
+            }
+        }
+
+        public void AddTermsOfOtherPods()
+        {
+            foreach (var selection in index.SelectionsOf(pod))
+            {
+                // Terms are only ever added, so their count identifies the set that applies to the pod.
+                _key.Append($"\nis {selection.Number} {selection.Referrers.Count}");
+                _sets.Add(selection.Pods);
+                foreach (var ((holder, topology, weight), holders) in selection.Referrers)
+                {
+                    if (weight != 0) _preferences.Add(new(holders, topology, weight));
+                    else if (index.Ignores(_namespace, holder)) _key.Append(" but ").Append(holder);
+                    else _rules.Add(new AntiAffinityRule(holders, topology, isFromExistingPods: true));
+                }
+            }
+        }
+
+        public AffinityProfile Build(ImmutableArray<NodePreference> nodePreferences, out string key)
+        {
+            key = _key.ToString();
+            if (key.Length == 0 && nodePreferences.IsEmpty) return AffinityProfile.None;
+            return new AffinityProfile
+            {
+                Sets = [.. _sets.Distinct()],
+                Rules = _rules.ToImmutable(),
+                NodePreferences = nodePreferences,
+                PodPreferences = _preferences.ToImmutable(),
+                SpreadPreferences = _spreads.ToImmutable(),
+            };
+        }
+
+        private void AddPreference(WeightedPodAffinityTerm preference, int weight)
+        {
+            var selection = Register(preference.PodAffinityTerm, weight);
+            _preferences.Add(new(selection.Pods, nodes.TopologyOf(preference.PodAffinityTerm.TopologyKey), weight));
+        }
+
+        // Registers the term with the pods that it selects.
+        private PodSelection Register(PodAffinityTerm term, int weight)
+        {
+            var selection = index.Find([PodTerm.Of(term, pod)], isForSpread: false);
+            var topology = nodes.TopologyOf(term.TopologyKey);
+            _sets.Add(selection.HoldersOf(new(_namespace, topology, weight), out var isNew));
+            _key.Append($"\nasks {selection.Number} {_namespace} {term.TopologyKey} {weight}");
+            if (!isNew) return selection;
+            index._changed.Add(selection);
+            index._referrerCount++;
+            return selection;
+        }
+    }
 }

@@ -64,7 +64,8 @@ internal sealed class ScheduledFramework(ObjectName name, NodeTable nodes)
         get
         {
             if (View is null || Backoff is not null) return 0;
-            var most = _missedCount > 0 ? 1 : IsWholeNode ? OfferedNodesMax : OfferedTasksMax;
+            var offeredMax = IsWholeNode ? OfferedNodesMax : OfferedTasksMax;
+            var most = _missedCount > 0 ? 1 : offeredMax;
             return Math.Max(0, Math.Min(most, View.Spec.Tasks - TaskCount) - HeldCount);
         }
     }

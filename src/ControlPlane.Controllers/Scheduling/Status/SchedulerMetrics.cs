@@ -2,6 +2,8 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 
@@ -42,11 +44,7 @@ internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
         foreach (var ((queue, wanted, isGang), count) in
             state.Waiting.CountBy(pod => (pod.Queue, pod.Class, pod.Gang?.StartsWith is not null)))
         {
-            var reason = queue.Node is not { } node ? Reason.QueueMissing
-                : !wanted.FitsEmptyNode(state.Nodes) ? Reason.NoMatchingNode
-                : state.Queues.Tree.FindExceededLimit(node, wanted.Requests) is not null ? Reason.QueueLimit
-                : isGang ? Reason.Gang : Reason.InsufficientCapacity;
-            pending[reason.ToString()] += count;
+            pending[ReasonOf(state, queue.Node, wanted, isGang).ToString()] += count;
         }
 
         var tree = state.Queues.Tree;
@@ -58,6 +56,14 @@ internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
     }
 
     public void Dispose() => Samples.TryRemove(this, out _);
+
+    private static Reason ReasonOf(ClusterState state, QueueNode? queue, PodClass wanted, bool isGang)
+    {
+        if (queue is null) return Reason.QueueMissing;
+        if (!wanted.FitsEmptyNode(state.Nodes)) return Reason.NoMatchingNode;
+        if (state.Queues.Tree.FindExceededLimit(queue, wanted.Requests) is not null) return Reason.QueueLimit;
+        return isGang ? Reason.Gang : Reason.InsufficientCapacity;
+    }
 
     private static ObservableGauge<double> Gauge(
         string name, string label, string help, Func<Sample, Dictionary<string, double>> select) =>
