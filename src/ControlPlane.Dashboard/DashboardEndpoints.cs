@@ -38,58 +38,17 @@ public static class DashboardEndpoints
         stopping.Register(() => tasks.CancelAsync());
         var cluster = new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, tasks);
         var renderer = new PageRenderer(routes.ServiceProvider, logging, time);
-        var revisions = new RevisionTimes();
-        var clock = time.CreateTimer(_ =>
-        {
-            var (oldest, newest) = sources.Revisions();
-            revisions.Add(new(time.GetUtcNow(), newest), oldest);
-        }, null, TimeSpan.Zero, TimeSpan.FromSeconds(1));
-        stopping.Register(clock.Dispose);
+        var revisions = TrackRevisions(sources, time, stopping);
         var history = new ObjectHistory(sources, revisions, time);
-        var pages = new PageStream(cluster, revisions,
-            new(sources, history, revisions,
-                new UsageSampler(sources.Client, sources.UsageHistory, time, stopping), time),
-            renderer, time);
+        var usage = new UsageSampler(sources.Client, sources.UsageHistory, time, stopping);
+        var pages = new PageStream(cluster, revisions, new(sources, history, revisions, usage, time), renderer, time);
         // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);
         var actions = new ActionEndpoint(new(cluster, history, sources, time, stopping));
         routes.MapTools(sources, login, time, stopping);
-        foreach (var path in PageView.Tabs.Select(tab => tab.Path).Append(AppKey.Route)
-            .Append(ObjectAddresses.Object + "{**object}").Append(ObjectAddresses.Kind + "{**kind}"))
-        {
-            routes.MapGet(path, async context =>
-            {
-                SecurityHeaders.Add(context);
-                var address = context.Request.Path + context.Request.QueryString;
-                if (PageView.Find(address, sources.Kinds()) is not { } view)
-                {
-                    context.Response.StatusCode = StatusCodes.Status404NotFound;
-                    await context.Response.WriteAsync("Page not found; start at /. "
-                        + "Times use the format /?at=2026-12-21T17:05:00Z.");
-                    return;
-                }
-
-                context.Response.ContentType = "text/html; charset=utf-8";
-                await context.Response.WriteAsync(await renderer.RenderAsync(view));
-            });
-        }
-
-        routes.MapPost("/login", async context =>
-        {
-            SecurityHeaders.Add(context);
-            using var reader = new StreamReader(context.Request.Body, Encoding.UTF8);
-            var buffer = new char[TicketLengthMax];
-            var count = await reader.ReadBlockAsync(buffer, context.RequestAborted);
-            if (login.Redeem(new string(buffer, 0, count)) is { } session) await context.Response.WriteAsync(session);
-            else context.Response.StatusCode = StatusCodes.Status401Unauthorized;
-        });
-        routes.MapPost("/logout", context =>
-        {
-            login.LogOut(DashboardSession.TokenOf(context));
-            context.Response.StatusCode = StatusCodes.Status204NoContent;
-            return Task.CompletedTask;
-        });
+        MapShells(routes, sources, renderer);
+        MapLogin(routes, login);
         routes.MapPost("/do", async context =>
         {
             SecurityHeaders.Add(context);
@@ -101,21 +60,7 @@ public static class DashboardEndpoints
         MapStream("/live", pages.SendAsync);
         MapStream("/log", (context, view, session, cancellationToken) => view is { About: null, App: null }
             ? null : logs.SendAsync(context, view, session, cancellationToken));
-        foreach (var (name, type) in new[]
-        {
-            ("dashboard.css", "text/css; charset=utf-8"), ("dashboard.js", "text/javascript; charset=utf-8"),
-            ("dashboard.svg", "image/svg+xml"),
-        })
-        {
-            var bytes = Asset(name);
-            routes.MapGet("/" + name, async context =>
-            {
-                SecurityHeaders.Add(context);
-                context.Response.ContentType = type;
-                await context.Response.Body.WriteAsync(bytes, context.RequestAborted);
-            });
-        }
-
+        MapAssets(routes);
         return routes;
 
         // The "at" parameter holds the address of the stream's page. The callback returns null if the page has no such
@@ -146,6 +91,79 @@ public static class DashboardEndpoints
                     // The browser disconnected, or the server is shutting down.
                 }
             });
+    }
+
+    // Samples the store's revision every second, so that a page can show the cluster at an earlier time.
+    private static RevisionTimes TrackRevisions(DashboardSources sources, TimeProvider time, CancellationToken stopping)
+    {
+        var revisions = new RevisionTimes();
+        var clock = time.CreateTimer(_ =>
+        {
+            var (oldest, newest) = sources.Revisions();
+            revisions.Add(new(time.GetUtcNow(), newest), oldest);
+        }, null, TimeSpan.Zero, TimeSpan.FromSeconds(1));
+        stopping.Register(clock.Dispose);
+        return revisions;
+    }
+
+    private static void MapShells(IEndpointRouteBuilder routes, DashboardSources sources, PageRenderer renderer)
+    {
+        foreach (var path in PageView.Tabs.Select(tab => tab.Path).Append(AppKey.Route)
+            .Append(ObjectAddresses.Object + "{**object}").Append(ObjectAddresses.Kind + "{**kind}"))
+        {
+            routes.MapGet(path, async context =>
+            {
+                SecurityHeaders.Add(context);
+                var address = context.Request.Path + context.Request.QueryString;
+                if (PageView.Find(address, sources.Kinds()) is not { } view)
+                {
+                    context.Response.StatusCode = StatusCodes.Status404NotFound;
+                    await context.Response.WriteAsync("Page not found; start at /. "
+                        + "Times use the format /?at=2026-12-21T17:05:00Z.");
+                    return;
+                }
+
+                context.Response.ContentType = "text/html; charset=utf-8";
+                await context.Response.WriteAsync(await renderer.RenderAsync(view));
+            });
+        }
+    }
+
+    private static void MapLogin(IEndpointRouteBuilder routes, IDashboardLogin login)
+    {
+        routes.MapPost("/login", async context =>
+        {
+            SecurityHeaders.Add(context);
+            using var reader = new StreamReader(context.Request.Body, Encoding.UTF8);
+            var buffer = new char[TicketLengthMax];
+            var count = await reader.ReadBlockAsync(buffer, context.RequestAborted);
+            if (login.Redeem(new string(buffer, 0, count)) is { } session) await context.Response.WriteAsync(session);
+            else context.Response.StatusCode = StatusCodes.Status401Unauthorized;
+        });
+        routes.MapPost("/logout", context =>
+        {
+            login.LogOut(DashboardSession.TokenOf(context));
+            context.Response.StatusCode = StatusCodes.Status204NoContent;
+            return Task.CompletedTask;
+        });
+    }
+
+    private static void MapAssets(IEndpointRouteBuilder routes)
+    {
+        foreach (var (name, type) in new[]
+        {
+            ("dashboard.css", "text/css; charset=utf-8"), ("dashboard.js", "text/javascript; charset=utf-8"),
+            ("dashboard.svg", "image/svg+xml"),
+        })
+        {
+            var bytes = Asset(name);
+            routes.MapGet("/" + name, async context =>
+            {
+                SecurityHeaders.Add(context);
+                context.Response.ContentType = type;
+                await context.Response.Body.WriteAsync(bytes, context.RequestAborted);
+            });
+        }
     }
 
     private static byte[] Asset(string name)

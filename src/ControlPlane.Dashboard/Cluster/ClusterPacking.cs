@@ -42,9 +42,9 @@ internal sealed class ClusterPacking
         var use = cluster.UseOf(node);
         var hasSlot = !Quantity.TryParse(node.Status.Allocatable?.GetValueOrDefault("pods") ?? "", out var slots)
             || use.PodCount < slots.Value;
-        var spare = !use.IsReady || use.IsCordoned ? SpareCapacity.Unschedulable
-            : hasSlot && (use.Allocatable - use.Requested).Covers(MedianPod) ? SpareCapacity.Free
-            : SpareCapacity.Stranded;
+        var fitsMedianPod = hasSlot && (use.Allocatable - use.Requested).Covers(MedianPod);
+        var spare = fitsMedianPod ? SpareCapacity.Free : SpareCapacity.Stranded;
+        if (!use.IsReady || use.IsCordoned) spare = SpareCapacity.Unschedulable;
         return new(node, use, spare,
             [.. cluster.PodItemsOn(node.Metadata.Name).Where(pod => !pod.IsRevocable)
                 .Select(pod => (cluster.QueueOf(pod.Object.Namespace!), pod))]);

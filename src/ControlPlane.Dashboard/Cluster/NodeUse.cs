@@ -14,9 +14,20 @@ internal sealed record NodeUse(
     public double CpuPart => ComputeResource.Cpu.PartOf(Requested, Allocatable);
 
     /// <summary>A symbol that conveys the same state as the color, for accessibility.</summary>
-    public string Mark => !IsReady ? "✕" : IsCordoned ? "–" : PodCount == 0 ? "" : $"{PodCount}";
+    public string Mark => this switch
+    {
+        { IsReady: false } => "✕",
+        { IsCordoned: true } => "–",
+        { PodCount: 0 } => "",
+        _ => $"{PodCount}",
+    };
 
-    public string State => !IsReady ? "not ready" : IsCordoned ? "cordoned" : "ready";
+    public string State => this switch
+    {
+        { IsReady: false } => "not ready",
+        { IsCordoned: true } => "cordoned",
+        _ => "ready",
+    };
 
     public string Words => $"{State}, {Plural.Of(PodCount, "pod")}, {CpuPart * 100:0}% of its CPU requested";
 

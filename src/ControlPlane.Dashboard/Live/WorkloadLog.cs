@@ -32,10 +32,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
     public async Task SendAsync(
         HttpContext context, PageView view, DashboardSession session, CancellationToken cancellationToken)
     {
-        // The pods of a workload are in its namespace, and those of a cluster-scoped object can be in any.
-        var place = view.App?.Namespace ?? view.About?.Namespace;
-        var permission = new DashboardPermission(
-            "get", Pod.Resource, place, view.About?.Resource == Pod.Resource ? view.About?.Name : null, "log");
+        var permission = PermissionFor(view);
         session.User.Require(permission);
         var visible = new VisibleCluster(session.User);
         context.Response.ContentType = "application/x-ndjson";
@@ -61,13 +58,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
                 await Task.WhenAny(more, poll);
                 if (!more.IsCompleted) continue;
                 if (!await more) break;
-                while (lines.Reader.TryRead(out var line))
-                {
-                    await context.Response.WriteAsync(
-                        JsonSerializer.Serialize(line, LiveJson.Default.LogLine) + "\n", linked.Token);
-                }
-
-                await context.Response.Body.FlushAsync(linked.Token);
+                await WriteWaitingAsync(lines.Reader, context.Response, linked.Token);
                 more = lines.Reader.WaitToReadAsync(linked.Token).AsTask();
             }
         }
@@ -79,7 +70,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
         void ReadNewPods()
         {
-            var pods = PodsOf(visible.Of(cluster.Snapshot()), view, place).ToList();
+            var pods = PodsOf(visible.Of(cluster.Snapshot()), view, permission.Namespace).ToList();
             foreach (var pod in pods) ReadNewRuns(pod, (isDownload ? DownloadLines : TailLines) / pods.Count);
             if (isDownload) readers.Add(("", 0), CompleteAsync(Task.WhenAll(readers.Values)));
         }
@@ -94,10 +85,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         {
             foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
             {
-                var hasRun = status.RestartCount > 0 || status.State.Running is not null
-                    || status.State.Terminated is not null;
                 var container = $"{pod.Metadata.Uid}/{status.Name}";
-                if (!hasRun || readers.ContainsKey((container, status.RestartCount))) continue;
+                if (!HasRun(status) || readers.ContainsKey((container, status.RestartCount))) continue;
                 var isFirst = readers.Keys.All(known => known.Container != container);
                 var query = new PodLogQuery(
                     pod.Metadata.Namespace!, pod.Metadata.Name, status.Name, Follow: !isDownload, TailLines: tailLines)
@@ -108,6 +97,29 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
                     pod, query, withPrevious: isFirst && status.RestartCount > 0, lines.Writer, linked.Token));
             }
         }
+    }
+
+    private static DashboardPermission PermissionFor(PageView view)
+    {
+        // The pods of a workload are in its namespace, and those of a cluster-scoped object can be in any.
+        var place = view.App?.Namespace ?? view.About?.Namespace;
+        var pod = view.About?.Resource == Pod.Resource ? view.About?.Name : null;
+        return new("get", Pod.Resource, place, pod, "log");
+    }
+
+    private static bool HasRun(ContainerStatus status) =>
+        status.RestartCount > 0 || status.State.Running is not null || status.State.Terminated is not null;
+
+    private static async Task WriteWaitingAsync(
+        ChannelReader<LogLine> lines, HttpResponse response, CancellationToken cancellationToken)
+    {
+        while (lines.TryRead(out var line))
+        {
+            var json = JsonSerializer.Serialize(line, LiveJson.Default.LogLine);
+            await response.WriteAsync(json + "\n", cancellationToken);
+        }
+
+        await response.Body.FlushAsync(cancellationToken);
     }
 
     // An owner reference can name a UID in another namespace.

@@ -28,7 +28,7 @@ public sealed partial class KindListing(ResourceDescriptor kind)
     [
         .. KindTable.RulesOf(item.Resource).Cells(item.ToDocument(), now).Select(cell =>
             cell.Text ?? cell.Number?.ToString(CultureInfo.InvariantCulture)
-                ?? (cell.Flag is { } flag ? flag ? "true" : "false" : "")),
+                ?? cell.Flag switch { true => "true", false => "false", null => "" }),
     ];
 
     public static DateTimeOffset CreationOf(ResourceObject item)

@@ -171,19 +171,23 @@ internal static class ObjectFacts
         IEnumerable<DetailCell[]> Rows(string field, string suffix) => pod.Items("spec", field).Select(container =>
         {
             var status = statuses.FirstOrDefault(one => one.Text("name") == container.Text("name"));
-            var state = status.Object("state");
             return new DetailCell[]
             {
-                container.Text("name") + suffix, container.Text("image"),
-                state.Object("running") is not null ? status.Flag("ready") == true ? "ready" : "running, not ready"
-                    : state.Object("terminated") is { } end ? $"{end.Text("reason")}, exit code {Show(end["exitCode"])}"
-                    : state.Text("waiting", "reason"),
+                container.Text("name") + suffix, container.Text("image"), ContainerStateOf(status),
                 Show(status.At("restartCount")), Show(container.At("resources", "requests")),
                 Show(container.At("resources", "limits")),
                 string.Join(", ", container.Items("ports")
                     .Select(port => $"{port["containerPort"]}/{port["protocol"]}")),
             };
         });
+    }
+
+    private static string ContainerStateOf(JsonObject? status)
+    {
+        var state = status.Object("state");
+        if (state.Object("running") is not null) return status.Flag("ready") == true ? "ready" : "running, not ready";
+        if (state.Object("terminated") is { } end) return $"{end.Text("reason")}, exit code {Show(end["exitCode"])}";
+        return state.Text("waiting", "reason");
     }
 
     private static DetailTable Endpoints(IEnumerable<JsonObject> slices, ObjectCatalog catalog) => new(

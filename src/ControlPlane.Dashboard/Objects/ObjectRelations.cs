@@ -45,17 +45,20 @@ internal static class ObjectRelations
     }
 
     /// <summary>Returns a pod itself or a workload's pod template, or null for other kinds.</summary>
-    public static JsonObject? PodTemplateOf(ResourceObject item, JsonObject document) =>
-        item.Resource == Pod.Resource ? document : item.Resource.Custom is not null ? null
-            : document.Object("spec", "template") ?? document.Object("spec", "jobTemplate", "spec", "template")
-                ?? document.Object("template");
+    public static JsonObject? PodTemplateOf(ResourceObject item, JsonObject document)
+    {
+        if (item.Resource == Pod.Resource) return document;
+        if (item.Resource.Custom is not null) return null;
+        return document.Object("spec", "template") ?? document.Object("spec", "jobTemplate", "spec", "template")
+            ?? document.Object("template");
+    }
 
     private static IEnumerable<RelatedObject> Placement(
         ResourceObject item, JsonObject document, ClusterSnapshot cluster)
     {
         if (cluster.WorkloadOf(item.Key) is { } workload) yield return new("Part of", workload.Item.Key);
-        var place = item.Resource == Namespace.Resource ? item.Name
-            : PodTemplateOf(item, document) is null ? null : item.Namespace;
+        var namespaceOfPods = PodTemplateOf(item, document) is null ? null : item.Namespace;
+        var place = item.Resource == Namespace.Resource ? item.Name : namespaceOfPods;
         if (place is not null && cluster.Find(new(Namespace.Resource, null, place)) is not null
             && cluster.Find(new(Queue.Resource, null, cluster.QueueOf(place))) is { } queue)
         {

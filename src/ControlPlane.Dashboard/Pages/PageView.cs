@@ -140,29 +140,7 @@ public sealed record PageView(
             };
         }
 
-        ImmutableArray<PageSection> sections = path switch
-        {
-            "/" =>
-            [
-                new("totals", typeof(ClusterTotals), IsWide: true),
-                new("problem-list", typeof(ProblemList)), new("happening", typeof(InProgress)),
-                new("map", typeof(NodeMap), IsAside: true), new("shares", typeof(QueueTable), IsAside: true),
-                new("schedules", typeof(Schedules), IsAside: true),
-            ],
-            "/work" => [new("work", typeof(WorkloadTable))],
-            "/apps" => [new("apps", typeof(AppTable))],
-            "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
-            "/queues" =>
-            [
-                new("shares", typeof(QueueTable)), new("frameworks", typeof(FrameworkTable)),
-                new("waiting", typeof(PendingPods)),
-            ],
-            "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
-            "/packing" => [new("packing", typeof(PackingView))],
-            "/resources" => [new("index", typeof(KindIndex))],
-            "/apply" => [new("apply-targets", typeof(ApplyTargets))],
-            _ => [],
-        };
+        var sections = SectionsOfTab(path);
         return sections.IsEmpty ? null : view with
         {
             Tab = Tabs.First(tab => tab.Path == path).Tab,
@@ -172,6 +150,31 @@ public sealed record PageView(
 
         string Value(string name) => values.GetValueOrDefault(name).ToString();
     }
+
+    // Empty if no tab has this path.
+    private static ImmutableArray<PageSection> SectionsOfTab(string path) => path switch
+    {
+        "/" =>
+        [
+            new("totals", typeof(ClusterTotals), IsWide: true),
+            new("problem-list", typeof(ProblemList)), new("happening", typeof(InProgress)),
+            new("map", typeof(NodeMap), IsAside: true), new("shares", typeof(QueueTable), IsAside: true),
+            new("schedules", typeof(Schedules), IsAside: true),
+        ],
+        "/work" => [new("work", typeof(WorkloadTable))],
+        "/apps" => [new("apps", typeof(AppTable))],
+        "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
+        "/queues" =>
+        [
+            new("shares", typeof(QueueTable)), new("frameworks", typeof(FrameworkTable)),
+            new("waiting", typeof(PendingPods)),
+        ],
+        "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
+        "/packing" => [new("packing", typeof(PackingView))],
+        "/resources" => [new("index", typeof(KindIndex))],
+        "/apply" => [new("apply-targets", typeof(ApplyTargets))],
+        _ => [],
+    };
 
     /// <summary>Sorts rows by the column in <see cref="Sort"/>. Rows that compare equal keep their order.</summary>
     /// <param name="keyOf">Returns a row's value in a column, or null if there is no such column.</param>

@@ -36,10 +36,11 @@ internal sealed class RecordedUsage(IResourceClient client, IUsageHistory histor
         var isNode = item.Resource == Node.Resource;
         var namespaces = UsageScope.NamespacesOf(item.Key, cluster);
         var pods = cluster.PodItemsOf(item.Key).Select(pod => pod.Object.Uid).ToHashSet();
+        var nodeOfPod = item.Resource == Pod.Resource ? item.As<Pod>().Spec.NodeName : null;
         var query = new UsageHistoryQuery
         {
             OfNodes = isNode,
-            Node = isNode ? item.Name : item.Resource == Pod.Resource ? item.As<Pod>().Spec.NodeName : null,
+            Node = isNode ? item.Name : nodeOfPod,
             Namespace = namespaces?.Count == 1 ? namespaces.First() : item.Namespace,
             Pod = item.Resource == Pod.Resource ? item.Name : null,
             SinceSeconds = (int)UsageHistory.Retention.TotalSeconds,

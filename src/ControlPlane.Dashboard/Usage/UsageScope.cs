@@ -32,9 +32,11 @@ internal static class UsageScope
     }
 
     /// <summary>Returns the namespaces of a queue, or a namespace itself. Null for other kinds.</summary>
-    public static HashSet<string>? NamespacesOf(ResourceKey key, ClusterSnapshot cluster) =>
-        key.Resource == Namespace.Resource ? [key.Name]
-        : key.Resource == Queue.Resource ? NamespacesOf(key.Name, cluster) : null;
+    public static HashSet<string>? NamespacesOf(ResourceKey key, ClusterSnapshot cluster)
+    {
+        if (key.Resource == Namespace.Resource) return [key.Name];
+        return key.Resource == Queue.Resource ? NamespacesOf(key.Name, cluster) : null;
+    }
 
     /// <summary>Returns narrow queries that select at least these pods.</summary>
     public static IEnumerable<ListQuery> QueriesFor(List<ClusterItem> pods)
