@@ -2,11 +2,11 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Acme;
 
@@ -21,14 +21,7 @@ internal sealed class StateSecret(IResourceClient client, ResourceKey key, Resou
         IResourceClient client, string name, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(Secret.Resource, BuiltInIngress.Namespace, name);
-        try
-        {
-            return new(client, key, await client.GetAsync(key, cancellationToken));
-        }
-        catch (ApiException missing) when (missing.IsNotFound)
-        {
-            return new(client, key, null);
-        }
+        return new(client, key, await client.FindAsync(key, cancellationToken));
     }
 
     public static string TextOf(Secret? secret, string name) =>

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Runtime;
@@ -184,17 +184,9 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
             return OwnerState.Present;
         }
 
-        try
-        {
-            var found = await Context.Client.GetAsync(
-                new(kind, kind.IsNamespaced ? dependent.Namespace : null, owner.Name), cancellationToken);
-            if (found.Uid == owner.Uid) return StateOf(found);
-        }
-        catch (ApiException rejection) when (rejection.IsNotFound)
-        {
-            // Confirmed absent. Recorded below.
-        }
-
+        var key = new ResourceKey(kind, kind.IsNamespaced ? dependent.Namespace : null, owner.Name);
+        var found = await Context.Client.FindAsync(key, cancellationToken);
+        if (found is not null && found.Uid == owner.Uid) return StateOf(found);
         MarkAbsent(owner.Uid);
         return OwnerState.Absent;
     }

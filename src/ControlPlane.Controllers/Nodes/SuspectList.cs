@@ -3,9 +3,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Nodes;
 
@@ -46,8 +46,7 @@ public static class SuspectList
         if (reachable.Length == 0) return;
         try
         {
-            await client.PatchAsync(Key, null, PatchKind.Merge, JsonBytes.Of(PatchOf(Reachable, stamp, reachable)),
-                WriteQuery.Default, cancellationToken);
+            await client.MergePatchAsync(Key, PatchOf(Reachable, stamp, reachable), cancellationToken);
         }
         catch (ApiException)
         {

@@ -6,8 +6,8 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.Constraints;
@@ -136,8 +136,8 @@ internal sealed class VolumeReserver(ControllerContext context, ClusterState sta
         where T : class, IResource<T>
     {
         patch.Metadata()["resourceVersion"] = read.Metadata.ResourceVersion;
-        var written = await context.Client.PatchAsync(new(T.Resource, read.Metadata.Namespace, read.Metadata.Name),
-            null, PatchKind.Merge, JsonBytes.Of(patch), new WriteQuery(ClusterState.SchedulerName), cancellationToken);
+        var written = await context.Client.MergePatchAsync(
+            read.ToKey(), patch, cancellationToken, query: new WriteQuery(ClusterState.SchedulerName));
         return written.ResourceVersion;
     }
 

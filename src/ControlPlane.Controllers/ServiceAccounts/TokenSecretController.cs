@@ -1,13 +1,12 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 
@@ -71,8 +70,7 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
             }
             else if (account is not null && await PatchForAsync(secret, account, uid.Length > 0) is { } patch)
             {
-                await Context.Client.PatchAsync(stored.Key, null, PatchKind.Merge,
-                    JsonBytes.Of(patch), WriteQuery.Default, cancellationToken);
+                await Context.Client.MergePatchAsync(stored.Key, patch, cancellationToken);
             }
         }
         catch (ApiException outdated) when (outdated.Status.Code is 404 or 409)
@@ -95,14 +93,7 @@ internal sealed class TokenSecretController : KeyedController<ObjectName>
     {
         var cached = _accounts.Cache.Get(@namespace, name);
         if (uid.Length == 0 || cached?.Uid == uid) return cached;
-        try
-        {
-            return await Context.Client.GetAsync(new(ServiceAccount.Resource, @namespace, name), cancellationToken);
-        }
-        catch (ApiException missing) when (missing.IsNotFound)
-        {
-            return null;
-        }
+        return await Context.Client.FindAsync(new(ServiceAccount.Resource, @namespace, name), cancellationToken);
     }
 
     /// <param name="wasFilled">Whether the Secret has the account's UID, which this controller sets.</param>

@@ -1,8 +1,9 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PodGroups;
-using ControlPlane.Api.Patches;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.State;
 
@@ -28,9 +29,8 @@ internal sealed class GangStatusWriter(ControllerContext context)
             var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
             try
             {
-                await context.Client.PatchAsync(group.Key, "status", PatchKind.Merge,
-                    PlanExecutor.Encode(new JsonObject { ["status"] = status }),
-                    new(FieldManager: ClusterState.SchedulerName), cancellationToken);
+                await context.Client.MergePatchAsync(group.Key, new JsonObject { ["status"] = status },
+                    cancellationToken, "status", new WriteQuery(ClusterState.SchedulerName));
             }
             catch (ApiException rejection)
             {

@@ -1,11 +1,11 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Tooling.Applying;
 using ControlPlane.Tooling.Messages;
 
@@ -90,15 +90,8 @@ internal sealed class DashboardTokens(Cluster cluster, string? @namespace)
         // Deleting the account revokes its tokens, and a later account with this name has another UID.
         foreach (var key in Roles.Select(role => BindingOf(name, role)).Prepend(AccountOf(name)))
         {
-            try
-            {
-                await cluster.Client.DeleteAsync(key, new(), cancellationToken);
-            }
-            catch (ApiException absent) when (absent.IsNotFound)
-            {
-                // An earlier command failed before it created this binding.
-                continue;
-            }
+            // A binding is missing if an earlier command failed before it created it.
+            await cluster.Client.DeleteIfExistsAsync(key, cancellationToken);
         }
 
         return true;
@@ -127,16 +120,8 @@ internal sealed class DashboardTokens(Cluster cluster, string? @namespace)
     private async Task<bool> IsOursAsync(string name, CancellationToken cancellationToken)
     {
         var key = AccountOf(name);
-        try
-        {
-            var account = await cluster.Client.GetAsync(key, cancellationToken);
-            if (account.ToDocument().Text("metadata", "labels", Label) == name) return true;
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            return false;
-        }
-
+        if (await cluster.Client.FindAsync(key, cancellationToken) is not { } account) return false;
+        if (account.ToDocument().Text("metadata", "labels", Label) == name) return true;
         throw new CommandException(
             $"the ServiceAccount {key.Namespace}/{key.Name} was not created by this command; choose another NAME");
     }

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Tooling.Messages;
 
@@ -149,18 +150,9 @@ internal sealed class UserApi(ApiConnection connection)
         .. (await GetAsync($"{Rbac}/rolebindings", cancellationToken)).Items("items"),
     ];
 
-    private async Task<bool> DeleteAsync(string path, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await connection.FetchAsync(HttpMethod.Delete, path, cancellationToken: cancellationToken);
-            return true;
-        }
-        catch (ApiException missing) when (missing.IsNotFound)
-        {
-            return false;
-        }
-    }
+    private async Task<bool> DeleteAsync(string path, CancellationToken cancellationToken) =>
+        await connection.FetchAsync(HttpMethod.Delete, path, cancellationToken: cancellationToken).OrNullIfNotFound()
+            is not null;
 
     private async Task<JsonNode?> GetAsync(string path, CancellationToken cancellationToken)
     {

@@ -1,10 +1,9 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Patches;
+using ControlPlane.Client;
 using ControlPlane.Server.Configuration;
 
 namespace ControlPlane.Commands.Daemons;
@@ -27,7 +26,6 @@ internal static class DevIngress
                 },
             },
         };
-        return client.PatchAsync(new(Node.Resource, null, AgentOptions.DefaultNodeName), null, PatchKind.Merge,
-            Encoding.UTF8.GetBytes(patch.ToJsonString()), WriteQuery.Default, cancellationToken);
+        return client.MergePatchAsync(new(Node.Resource, null, AgentOptions.DefaultNodeName), patch, cancellationToken);
     }
 }

@@ -3,9 +3,9 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Commands.Follow;
 using ControlPlane.Tooling.Applying;
 using ControlPlane.Tooling.Messages;
@@ -76,8 +76,7 @@ internal static class WorkflowCommand
             }
 
             var patch = new JsonObject { ["spec"] = new JsonObject { ["attempt"] = run.Spec.Attempt + 1 } };
-            return await cluster.Client.PatchAsync(
-                key, null, PatchKind.Merge, Encode(patch), WriteQuery.Default, cancellationToken);
+            return await cluster.Client.MergePatchAsync(key, patch, cancellationToken);
         });
     }
 
@@ -102,8 +101,8 @@ internal static class WorkflowCommand
 
             var patch = new JsonObject { ["spec"] = new JsonObject { ["stoppedAttempt"] = run.Spec.Attempt } };
             // Strict, because an earlier server would drop the field and report success.
-            return await cluster.Client.PatchAsync(key, null, PatchKind.Merge, Encode(patch),
-                WriteQuery.Default with { IsStrict = true }, cancellationToken);
+            return await cluster.Client.MergePatchAsync(
+                key, patch, cancellationToken, query: WriteQuery.Default with { IsStrict = true });
         });
     }
 
