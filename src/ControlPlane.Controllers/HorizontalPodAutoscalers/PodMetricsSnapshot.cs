@@ -60,7 +60,7 @@ internal sealed class PodMetricsSnapshot
             if (!pod.IsAlive) continue;
             var requested = isPercentage ? RequestOf(pod, metric) : 0;
             var sample = _byPod.GetValueOrDefault(pod.Metadata.Name);
-            var isStarting = pod.Status.Phase is null or "Pending"
+            var isStarting = pod.Status.Phase is null or PodPhase.Pending
                 || (sample is not null && metric.Name == "cpu" && IsStarting(pod, sample, now));
             measured.Add(new(!isStarting, sample?.UsedMilli(metric), requested));
         }

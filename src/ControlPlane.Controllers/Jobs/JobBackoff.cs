@@ -20,7 +20,7 @@ internal static class JobBackoff
         var lastFailure = DateTimeOffset.MinValue;
         foreach (var pod in finished.OrderByDescending(FinishedAt))
         {
-            if (pod.Status.Phase == "Succeeded") break;
+            if (pod.Status.Phase == PodPhase.Succeeded) break;
             if (failures++ == 0) lastFailure = FinishedAt(pod);
         }
 

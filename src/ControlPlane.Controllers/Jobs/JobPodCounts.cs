@@ -102,8 +102,8 @@ internal sealed class JobPodCounts
     private bool IsUncountable(Pod pod, bool isFinishing) => pod.Status.Phase switch
     {
         // An indexed success is counted by its index, and not at all if the index is invalid.
-        "Succeeded" => _job.Spec.IsIndexed,
-        "Failed" => IsIgnored(pod),
+        PodPhase.Succeeded => _job.Spec.IsIndexed,
+        PodPhase.Failed => IsIgnored(pod),
         _ => isFinishing && pod.Metadata.IsBeingDeleted,
     };
 
@@ -136,7 +136,7 @@ internal sealed class JobPodCounts
         {
             if (known.Count >= UncountedMax) return;
             if (!JobPods.IsTracked(pod) || known.Contains(pod.Metadata.Uid)) continue;
-            if (pod.Status.Phase == "Succeeded")
+            if (pod.Status.Phase == PodPhase.Succeeded)
             {
                 if (_job.Spec.IsIndexed) continue;
                 _uncountedSucceeded.Add(pod.Metadata.Uid);
@@ -160,7 +160,7 @@ internal sealed class JobPodCounts
         var completions = _job.Spec.Completions ?? 0;
         // Skip pods without the finalizer. They are either in the status already or were counted as failed while
         // terminating. In the latter case a replacement owns the index, and a late success must not complete it.
-        var succeeded = _pods.Where(pod => pod.Status.Phase == "Succeeded" && JobPods.IsTracked(pod))
+        var succeeded = _pods.Where(pod => pod.Status.Phase == PodPhase.Succeeded && JobPods.IsTracked(pod))
             .Select(JobPods.IndexOf);
         Completed = IndexSet.Parse(_job.Status.CompletedIndexes, completions)
             .Union(IndexSet.From(succeeded.OfType<int>(), completions));
@@ -186,6 +186,6 @@ internal sealed class JobPodCounts
     private static int Attempt(Pod pod) => JobPods.FailureCountOf(pod) + JobPods.IgnoredFailureCountOf(pod);
 
     private static bool HasFailed(Pod pod, bool countsTerminating) =>
-        pod.Status.Phase == "Failed" || countsTerminating && pod.Metadata.IsBeingDeleted
-            && pod.Status.Phase != "Succeeded";
+        pod.Status.Phase == PodPhase.Failed || countsTerminating && pod.Metadata.IsBeingDeleted
+            && pod.Status.Phase != PodPhase.Succeeded;
 }

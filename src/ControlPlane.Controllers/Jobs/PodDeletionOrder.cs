@@ -14,9 +14,11 @@ internal sealed class PodDeletionOrder : IComparer<Pod>
     {
         Invariant.That(left is not null && right is not null);
         var order = left.IsBound.CompareTo(right.IsBound);
-        if (order == 0) order = (left.Status.Phase == "Running").CompareTo(right.Status.Phase == "Running");
+        if (order == 0) order = IsRunning(left).CompareTo(IsRunning(right));
         if (order == 0) order = left.IsReady.CompareTo(right.IsReady);
         if (order == 0) order = right.Metadata.CreationTimestamp.CompareTo(left.Metadata.CreationTimestamp);
         return order != 0 ? order : string.CompareOrdinal(right.Metadata.Name, left.Metadata.Name);
     }
+
+    private static bool IsRunning(Pod pod) => pod.Status.Phase == PodPhase.Running;
 }

@@ -15,7 +15,7 @@ internal static class PodFailureRules
     {
         // Losing revocable capacity is expected, and its exit code 137 must not match a rule for real failures.
         if (JobPods.IsDisruptedBorrower(pod)) return ("Ignore", "");
-        if (policy is null || pod.Status.Phase != "Failed") return ("Count", "");
+        if (policy is null || pod.Status.Phase != PodPhase.Failed) return ("Count", "");
         for (var index = 0; index < policy.Rules.Length; index++)
         {
             var rule = policy.Rules[index];

@@ -73,7 +73,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         if (claim.Spec.VolumeName is { Length: > 0 } name && world.Get<PersistentVolume>(null, name) is { } volume
             && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid)
         {
-            plan.SetStatus(volume, volume with { Status = volume.Status with { Phase = "Released" } });
+            plan.SetStatus(volume, volume with { Status = volume.Status with { Phase = VolumePhase.Released } });
             var isDeleted = volume.Spec.PersistentVolumeReclaimPolicy == "Delete"
                 && !VolumeFit.HasExternalDeleter(volume);
             if (isDeleted && !volume.Metadata.IsBeingDeleted) plan.Delete(volume);
@@ -96,13 +96,13 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         var name = claim.Spec.VolumeName!;
         if (world.Get<PersistentVolume>(null, name) is not { } volume)
         {
-            if (claim.Status.Phase == "Bound")
+            if (claim.Status.Phase == ClaimPhase.Bound)
             {
-                SetPhase(plan, claim, "Lost");
+                SetPhase(plan, claim, ClaimPhase.Lost);
                 plan.Event(claim, "Warning", "ClaimLost",
                     "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
             }
-            else if (claim.SelectedNode is null && claim.Status.Phase != "Lost")
+            else if (claim.SelectedNode is null && claim.Status.Phase != ClaimPhase.Lost)
             {
                 plan.Event(claim, "Warning", "FailedBinding", $"persistentvolume \"{name}\" not found");
             }
@@ -111,11 +111,11 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         }
 
         // Ignore the UID: right after a move, the cache may have the copy from before it got the claim's.
-        if (claim.Status.Phase is "Bound" or "Lost" && volume.Spec.ClaimRef is { } other
+        if (claim.Status.Phase is ClaimPhase.Bound or ClaimPhase.Lost && volume.Spec.ClaimRef is { } other
             && (other.Namespace, other.Name) != (claim.Metadata.Namespace, claim.Metadata.Name))
         {
-            if (claim.Status.Phase == "Lost") return;
-            SetPhase(plan, claim, "Lost");
+            if (claim.Status.Phase == ClaimPhase.Lost) return;
+            SetPhase(plan, claim, ClaimPhase.Lost);
             plan.Event(claim, "Warning", "ClaimMisbound",
                 $"volume \"{name}\" is now bound to a different claim; restore its spec.claimRef, or delete this one");
             return;
@@ -148,14 +148,14 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             }
 
             // From now on, the driver's resizer and the agent maintain the claim's capacity.
-            if (claim.Status.Phase == "Bound") return;
+            if (claim.Status.Phase == ClaimPhase.Bound) return;
         }
 
         plan.SetStatus(claim, claim with
         {
             Status = claim.Status with
             {
-                Phase = "Bound",
+                Phase = ClaimPhase.Bound,
                 AccessModes = volume.Spec.AccessModes,
                 Capacity = volume.Spec.Capacity,
             },

@@ -38,7 +38,11 @@ internal static class VolumeFit
     {
         if (volume.Metadata.IsBeingDeleted) return "is being deleted";
         if (volume.IsReservedForOtherThan(claim.Metadata)) return "already bound to a different claim.";
-        if (volume is { Spec.ClaimRef: null, Status.Phase: "Released" }) return "is released and not yet available";
+        if (volume is { Spec.ClaimRef: null, Status.Phase: VolumePhase.Released })
+        {
+            return "is released and not yet available";
+        }
+
         if ((volume.Spec.StorageClassName ?? "") != (claim.Spec.StorageClassName ?? ""))
         {
             return $"is of storage class \"{volume.Spec.StorageClassName}\"";

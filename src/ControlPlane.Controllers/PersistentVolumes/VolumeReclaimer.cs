@@ -46,25 +46,25 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
     private static string PhaseOf(PersistentVolume volume, World world)
     {
         var owner = volume.Spec.ClaimRef;
-        if (owner?.Uid is not { Length: > 0 } uid) return "Available";
-        if (volume.Status.Phase == "Released") return "Released";
+        if (owner?.Uid is not { Length: > 0 } uid) return VolumePhase.Available;
+        if (volume.Status.Phase == VolumePhase.Released) return VolumePhase.Released;
         var claim = world.Get<PersistentVolumeClaim>(owner.Namespace, owner.Name!);
 
         // The claim was deleted, or got another volume, while this one was being provisioned.
         var isSurplus = claim?.Metadata.Uid != uid
             || (claim.Spec.VolumeName is { Length: > 0 } bound && bound != volume.Metadata.Name);
-        if (isSurplus && VolumeFit.HasExternalDeleter(volume)) return "Released";
-        if (claim?.Metadata.Uid == uid) return "Bound";
+        if (isSurplus && VolumeFit.HasExternalDeleter(volume)) return VolumePhase.Released;
+        if (claim?.Metadata.Uid == uid) return VolumePhase.Bound;
 
         // A claim missing from the cache may just be late. If the volume was already Bound, the claim was
         // force-deleted.
-        if (volume.Status.Phase == "Bound") return "Released";
-        return volume.Status.Phase ?? "Pending";
+        if (volume.Status.Phase == VolumePhase.Bound) return VolumePhase.Released;
+        return volume.Status.Phase ?? VolumePhase.Pending;
     }
 
     private static void RemoveFinalizers(Plan plan, PersistentVolume volume, string phase, World world)
     {
-        if (phase == "Bound") return;
+        if (phase == VolumePhase.Bound) return;
         var before = volume.Metadata.Finalizers ?? [];
         var after = before.Remove(PersistentVolume.ProtectionFinalizer);
         // No cleanup is needed if the policy is Retain or the node has been deleted along with its data.

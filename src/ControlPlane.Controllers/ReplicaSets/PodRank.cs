@@ -50,7 +50,12 @@ internal sealed class PodRank : IComparer<Pod>
 
     private bool IsAwaitingEviction(Pod pod) => PostponedEviction.TimeLeft(pod, _now) is not null;
 
-    private static int PhaseOf(Pod pod) => pod.Status.Phase switch { "Running" => 2, "Unknown" => 1, _ => 0 };
+    private static int PhaseOf(Pod pod) => pod.Status.Phase switch
+    {
+        PodPhase.Running => 2,
+        PodPhase.Unknown => 1,
+        _ => 0,
+    };
 
     private static int CostOf(Pod pod) =>
         pod.Metadata.Annotations?.GetValueOrDefault(DeletionCostAnnotation) is { } text

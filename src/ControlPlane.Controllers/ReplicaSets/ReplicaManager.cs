@@ -92,7 +92,8 @@ internal sealed class ReplicaManager(Plan plan, World world)
     private string? BackOffIfPinned(IResource owner, ReplicaSetSpec spec)
     {
         if (spec.Template.Spec.NodeName is not { Length: > 0 } node) return null;
-        var attempts = world.OwnedBy<Pod>(owner).Where(pod => pod.Status.Phase == "Failed" && pod.Spec.NodeName == node)
+        var attempts = world.OwnedBy<Pod>(owner)
+            .Where(pod => pod.Status.Phase == PodPhase.Failed && pod.Spec.NodeName == node)
             .Select(pod => pod.Metadata.CreationTimestamp).Where(time => world.Now - time < FailureWindow).ToHashSet();
         if (attempts.Count < 2) return null;
         var delay = attempts.Max() + PinnedBackoff.After(attempts.Count - 1, 0) - world.Now;

@@ -144,7 +144,7 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
         string? OfPods(bool isUpdated, int wanted, int ready, IEnumerable<Pod> pods)
         {
             var count = state == "Ready" ? ready
-                : pods.Count(pod => pod is { Metadata.IsBeingDeleted: false, Status.Phase: "Running" });
+                : pods.Count(pod => pod is { Metadata.IsBeingDeleted: false, Status.Phase: PodPhase.Running });
             if (!isUpdated) return "is being updated";
             var needed = isReplacement ? Math.Min(1, wanted) : wanted;
             if (count >= needed) return null;

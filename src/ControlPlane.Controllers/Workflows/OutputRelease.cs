@@ -19,7 +19,8 @@ public sealed class OutputRelease : IReconciler<Pod>
 
     private static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(StepJobs.Finalizer) == true;
 
-    private static bool IsAwaited(Pod pod, World world) => (pod.Status.Phase == "Succeeded" || JobPods.IsTracked(pod))
+    private static bool IsAwaited(Pod pod, World world) =>
+        (pod.Status.Phase == PodPhase.Succeeded || JobPods.IsTracked(pod))
         && pod.Metadata.ControllerRef is { } owner && world.Get<Job>(pod.Metadata.Namespace, owner.Name) is { } job
         && job.Metadata.Uid == owner.Uid && StepRelease.IsTracked(job);
 

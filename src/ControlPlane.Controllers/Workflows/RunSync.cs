@@ -32,11 +32,11 @@ internal sealed class RunSync(WorkflowRun run, World world)
         var steps = StepOrder.Layers(run.Spec.Steps).SelectMany(layer => layer).ToList();
         var isPlanned = run.Status.Attempt == run.Spec.Attempt && steps.All(step => _recorded.ContainsKey(step.Name));
         var results = isPlanned ? steps.ConvertAll(step => Advance(step, _recorded[step.Name])) : BeginAttempt(steps);
-        var failed = results.FindAll(step => step.Phase == "Failed");
+        var failed = results.FindAll(step => step.Phase == WorkflowPhase.Failed);
         var isFinished = results.All(step => step.HasEnded);
-        var outcome = failed.Count > 0 ? "Failed" : "Succeeded";
+        var outcome = failed.Count > 0 ? WorkflowPhase.Failed : WorkflowPhase.Succeeded;
         var problems = failed
-            .Concat(results.Concat(_items).Where(step => step is { Phase: "Pending", Message: not null }))
+            .Concat(results.Concat(_items).Where(step => step is { Phase: WorkflowPhase.Pending, Message: not null }))
             .Select(step => $"step {step.DisplayName} {(step.HasEnded ? "failed" : "cannot start")}: {step.Message}")
             .ToList();
         return _plan.SetStatus(run, run with
@@ -44,7 +44,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
             Status = new()
             {
                 Attempt = run.Spec.Attempt,
-                Phase = isFinished ? outcome : "Running",
+                Phase = isFinished ? outcome : WorkflowPhase.Running,
                 Message = problems.Count == 0 ? null : Excerpt.Of(string.Join("; ", problems), MessageLengthMax),
                 CompletionTime = isFinished ? world.Now : null,
                 Steps = [.. results],
@@ -60,9 +60,10 @@ internal sealed class RunSync(WorkflowRun run, World world)
         return sorted.ConvertAll(step =>
         {
             var isOutdated = repeated.Overlaps(step.After);
-            if (_recorded.GetValueOrDefault(step.Name) is { Phase: not "Failed" } kept && !isOutdated) return kept;
+            var recorded = _recorded.GetValueOrDefault(step.Name);
+            if (recorded is { Phase: not WorkflowPhase.Failed } && !isOutdated) return recorded;
             repeated.Add(step.Name);
-            _items.RemoveAll(item => item.Name == step.Name && (isOutdated || item.Phase != "Succeeded"));
+            _items.RemoveAll(item => item.Name == step.Name && (isOutdated || item.Phase != WorkflowPhase.Succeeded));
             return Pending(step, index: null);
         });
     }
@@ -71,7 +72,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
     {
         Name = step.Name,
         Index = index,
-        Phase = "Pending",
+        Phase = WorkflowPhase.Pending,
         Job = step.ForEach is null || index is not null ? StepJobs.NameOf(run, step, index) : null,
     };
 
@@ -81,12 +82,17 @@ internal sealed class RunSync(WorkflowRun run, World world)
         if (status.HasEnded) return status;
         try
         {
-            if (status.Job is null) return status.Phase == "Running" ? AdvanceItems(step, status) : Start(step, status);
+            var isRunning = status.Phase == WorkflowPhase.Running;
+            if (status.Job is null) return isRunning ? AdvanceItems(step, status) : Start(step, status);
             var job = world.Get<Job>(run.Metadata.Namespace, status.Job);
             if (job?.Metadata.ControllerRef?.Uid != run.Metadata.Uid) job = null;
-            if (job is null && status.Phase != "Running") return Start(step, status);
+            if (job is null && !isRunning) return Start(step, status);
             status = Observe(status, job, world.Now);
-            if (status.Phase == "Succeeded") return step.Outputs.IsEmpty ? status : WithOutputs(step, status, job!);
+            if (status.Phase == WorkflowPhase.Succeeded)
+            {
+                return step.Outputs.IsEmpty ? status : WithOutputs(step, status, job!);
+            }
+
             if (!run.IsStopped) return status;
             if (status.HasEnded) return Fail(status, Stopped, StopMessage);
             StepStop.Stop(_plan, job!, world);
@@ -104,7 +110,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
         if (!parents.All(parent => parent.HasEnded)) return status;
         if (SkipCause(step, parents) is var (reason, message))
         {
-            return status with { Phase = "Skipped", Job = null, Reason = reason, Message = message };
+            return status with { Phase = WorkflowPhase.Skipped, Job = null, Reason = reason, Message = message };
         }
 
         if (run.IsStopped) return Fail(status, Stopped, StopMessage);
@@ -129,7 +135,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
         _items.RemoveAll(item => item.Name == step.Name);
         _items.AddRange(Enumerable.Range(0, count)
             .Select(index => kept.Find(item => item.Index == index) ?? Pending(step, index)));
-        return status with { Phase = "Running", StartTime = world.Now };
+        return status with { Phase = WorkflowPhase.Running, StartTime = world.Now };
     }
 
     // Items start in order, so the first unfinished ones include all that have a Job, whatever the cache shows.
@@ -145,15 +151,15 @@ internal sealed class RunSync(WorkflowRun run, World world)
 
         var items = _items.FindAll(item => item.Name == step.Name);
         if (!items.All(item => item.HasEnded)) return status;
-        return items.FindAll(item => item.Phase == "Failed") is [var first, ..] failed
+        return items.FindAll(item => item.Phase == WorkflowPhase.Failed) is [var first, ..] failed
             ? Fail(status, "ItemsFailed",
                 $"{failed.Count} of {items.Count} items failed; item {first.Index}: {first.Message}")
-            : status with { Phase = "Succeeded", CompletionTime = world.Now };
+            : status with { Phase = WorkflowPhase.Succeeded, CompletionTime = world.Now };
     }
 
     private WorkflowStepStatus WithOutputs(WorkflowStep step, WorkflowStepStatus status, Job job)
     {
-        var pod = world.OwnedBy<Pod>(job).Where(one => one.Status.Phase == "Succeeded")
+        var pod = world.OwnedBy<Pod>(job).Where(one => one.Status.Phase == PodPhase.Succeeded)
             .MaxBy(one => (one.Metadata.CreationTimestamp, one.Metadata.Name));
         if (pod is null)
         {
@@ -163,7 +169,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
             }
 
             _plan.RequeueAfter(PodTimeout);
-            return status with { Phase = "Running", CompletionTime = null };
+            return status with { Phase = WorkflowPhase.Running, CompletionTime = null };
         }
 
         var outputs = StepOutputs.Read(step, pod);
@@ -175,7 +181,7 @@ internal sealed class RunSync(WorkflowRun run, World world)
 
     private WorkflowStepStatus Fail(WorkflowStepStatus status, string reason, string message) => status with
     {
-        Phase = "Failed",
+        Phase = WorkflowPhase.Failed,
         Job = status.StartTime is null ? null : status.Job,
         Reason = reason,
         Message = message,
@@ -185,17 +191,21 @@ internal sealed class RunSync(WorkflowRun run, World world)
     private static WorkflowStepStatus Observe(WorkflowStepStatus status, Job? job, DateTimeOffset now)
     {
         status = status with { StartTime = status.StartTime ?? job?.Metadata.CreationTimestamp, Message = null };
-        if (job is { IsFinished: false, Metadata.IsBeingDeleted: false }) return status with { Phase = "Running" };
+        if (job is { IsFinished: false, Metadata.IsBeingDeleted: false })
+        {
+            return status with { Phase = WorkflowPhase.Running };
+        }
+
         if (job is { IsComplete: true })
         {
-            return status with { Phase = "Succeeded", CompletionTime = job.Status.CompletionTime ?? now };
+            return status with { Phase = WorkflowPhase.Succeeded, CompletionTime = job.Status.CompletionTime ?? now };
         }
 
         var failure = job?.Status.Conditions.Find("Failed")
             ?? new() { Reason = "JobDeleted", Message = "its Job was deleted before it finished" };
         return status with
         {
-            Phase = "Failed",
+            Phase = WorkflowPhase.Failed,
             Reason = failure.Reason,
             Message = Excerpt.Of(failure.Message ?? "", MessageLengthMax),
             CompletionTime = failure.LastTransitionTime ?? now,
@@ -204,13 +214,16 @@ internal sealed class RunSync(WorkflowRun run, World world)
 
     // A step that was skipped because of a failure passes that failure on, so one handler can cover a whole chain.
     private static (string Reason, string? Message)? SkipCause(WorkflowStep step, List<WorkflowStepStatus> parents) =>
-        (step.When, parents.Find(parent => parent is { Phase: "Failed" } or { Reason: UpstreamFailed })) switch
+        (step.When, parents.Find(HasFailure)) switch
         {
             ("AllEnded", _) or ("AnyFailed", not null) => null,
             ("AnyFailed", null) => ("NotNeeded", "no step before it failed"),
-            (_, { Phase: "Failed" } failed) => (UpstreamFailed, $"step {failed.Name} failed"),
+            (_, { Phase: WorkflowPhase.Failed } failed) => (UpstreamFailed, $"step {failed.Name} failed"),
             (_, { } blocked) => (UpstreamFailed, blocked.Message),
-            _ => parents.Find(parent => parent.Phase == "Skipped") is { } skipped
+            _ => parents.Find(parent => parent.Phase == WorkflowPhase.Skipped) is { } skipped
                 ? ("NotNeeded", $"step {skipped.Name} was skipped") : null,
         };
+
+    private static bool HasFailure(WorkflowStepStatus step) =>
+        step is { Phase: WorkflowPhase.Failed } or { Reason: UpstreamFailed };
 }

@@ -31,7 +31,8 @@ internal static class StepInputs
 
         if (step.When is "AnyFailed" or "AllEnded")
         {
-            var failed = run.Status.Steps.Where(other => other.Phase == "Failed").Select(other => other.Name)
+            var failed = run.Status.Steps.Where(other => other.Phase == WorkflowPhase.Failed)
+                .Select(other => other.Name)
                 .Intersect(StepOrder.Ancestors(run.Spec.Steps, step.Name));
             variables.Add(("WORKFLOW_FAILED_STEPS", string.Join(' ', failed)));
         }

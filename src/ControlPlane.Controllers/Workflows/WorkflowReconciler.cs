@@ -35,14 +35,16 @@ public sealed class WorkflowReconciler : IReconciler<Workflow>
             {
                 Active = active.Count,
                 LastScheduleTime = started ?? resource.Status.LastScheduleTime,
-                LastSuccessfulTime = finished["Succeeded"].Select(run => run.Status.CompletionTime)
+                LastSuccessfulTime = finished[WorkflowPhase.Succeeded].Select(run => run.Status.CompletionTime)
                     .Append(resource.Status.LastSuccessfulTime).Max(),
             },
         });
 
         // Until the status is written, a run is the only record that its slot was started.
-        foreach (var run in finished["Succeeded"].Skip(resource.Spec.SuccessfulRunsHistoryLimit ?? int.MaxValue)
-            .Concat(finished["Failed"].Skip(resource.Spec.FailedRunsHistoryLimit ?? int.MaxValue)))
+        var succeeded = finished[WorkflowPhase.Succeeded];
+        var failed = finished[WorkflowPhase.Failed];
+        foreach (var run in succeeded.Skip(resource.Spec.SuccessfulRunsHistoryLimit ?? int.MaxValue)
+            .Concat(failed.Skip(resource.Spec.FailedRunsHistoryLimit ?? int.MaxValue)))
         {
             plan.Delete(run, DeletePropagation.Background);
         }

@@ -180,7 +180,7 @@ internal static class ObjectActions
         {
             { IsFinished: false, IsStopped: false } run => new("stop", "Stop",
                 $"controlplane workflow stop {arguments}", target.Spec("stoppedAttempt", run.Spec.Attempt)),
-            { IsFinished: true, Status.Phase: "Failed" } run => new("retry", "Retry",
+            { IsFinished: true, Status.Phase: WorkflowPhase.Failed } run => new("retry", "Retry",
                 $"controlplane workflow retry {arguments}", target.Spec("attempt", run.Spec.Attempt + 1)),
             _ => null,
         };

@@ -10,13 +10,13 @@ internal static class ClaimProblems
     {
         foreach (var item in cluster.Supporting)
         {
-            if (item.View is not PersistentVolumeClaim { Status.Phase: not "Bound" } claim
+            if (item.View is not PersistentVolumeClaim { Status.Phase: not ClaimPhase.Bound } claim
                 || claim.Metadata.IsBeingDeleted || ReasonOf(cluster, claim) is not { } reason)
             {
                 continue;
             }
 
-            var isLost = claim.Status.Phase == "Lost";
+            var isLost = claim.Status.Phase == ClaimPhase.Lost;
             var loss = cluster.WarningsAbout(item.Object.Uid).FirstOrDefault(warning => warning.Reason == "ClaimLost");
             yield return new(item.Key, isLost ? ProblemRank.ServiceDown : ProblemRank.Waiting,
                 isLost ? "has lost its volume" : "is not bound", reason, null,
@@ -28,7 +28,7 @@ internal static class ClaimProblems
     private static string? ReasonOf(ClusterSnapshot cluster, PersistentVolumeClaim claim)
     {
         var uid = claim.Metadata.Uid;
-        if (claim.Status.Phase == "Lost")
+        if (claim.Status.Phase == ClaimPhase.Lost)
         {
             return $"The PersistentVolume {claim.Spec.VolumeName} no longer exists, or belongs to another claim.";
         }

@@ -34,7 +34,7 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
             if (OfContainer(pod, status, warnings) is { } problem) return problem;
         }
 
-        if (pod.Status.Phase == "Failed")
+        if (pod.Status.Phase == PodPhase.Failed)
         {
             var reported = new[] { pod.Status.Reason, pod.Status.Message }.Where(text => text is { Length: > 0 });
             var reason = string.Join(": ", reported);

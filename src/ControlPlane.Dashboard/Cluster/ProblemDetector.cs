@@ -99,7 +99,8 @@ internal static class ProblemDetector
         if ((view is Workflow ? WorkItem.LatestRunIn(workload.Parts) : view) is WorkflowRun run)
         {
             // Only the latest attempt of the latest run reflects the current state.
-            var steps = run.Status.Steps.Where(step => step.Phase is "Running" or "Failed").Select(step => step.Job);
+            var steps = run.Status.Steps.Where(step => step.Phase is WorkflowPhase.Running or WorkflowPhase.Failed)
+                .Select(step => step.Job);
             var jobs = workload.Parts.Select(part => part.View).OfType<Job>()
                 .IntersectBy(steps, job => job.Metadata.Name).OrderBy(job => job.Metadata.Name).ToList();
             if (jobs.Find(job => job.IsFailed) is { } failed)

@@ -30,7 +30,7 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         DaemonSet it => (it.Status.NumberReady, it.Status.DesiredNumberScheduled),
         Job it => (it.Status.Succeeded, it.Spec.Completions ?? 1),
         WorkflowRun it => (it.Status.Steps.Count(step => step.HasEnded), it.Spec.Steps.Length),
-        Pod it => (it.IsReady || it.Status.Phase == "Succeeded" ? 1 : 0, 1),
+        Pod it => (it.IsReady || it.Status.Phase == PodPhase.Succeeded ? 1 : 0, 1),
         CustomView => (Pods.Count(pod => pod.IsReady), Pods.Count(pod => pod.IsAlive)),
         _ => (0, 0),
     };

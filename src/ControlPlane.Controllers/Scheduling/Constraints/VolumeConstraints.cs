@@ -99,7 +99,7 @@ internal sealed class VolumeConstraints(
     {
         if (claim is null) return $"persistentvolumeclaim \"{name}\" not found";
         if (claim.Metadata.IsBeingDeleted) return $"persistentvolumeclaim \"{name}\" is being deleted";
-        if (claim.Status.Phase == "Lost") return $"persistentvolumeclaim \"{name}\" has lost its volume";
+        if (claim.Status.Phase == ClaimPhase.Lost) return $"persistentvolumeclaim \"{name}\" has lost its volume";
         if (Storage.VolumeOf(claim)?.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.ReplacedBy) == true)
         {
             return $"persistentvolumeclaim \"{name}\" is being moved or restored";

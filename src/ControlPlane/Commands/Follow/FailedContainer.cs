@@ -14,8 +14,9 @@ internal sealed record FailedContainer(Pod Pod, string? Container)
     /// </summary>
     public static FailedContainer? Among(IReadOnlyList<Pod> pods)
     {
-        var done = pods.Where(pod => pod.Status.Phase == "Succeeded").Select(IndexOf).OfType<string>().ToHashSet();
-        return pods.Where(pod => pod.Status.Phase == "Failed" && !done.Contains(IndexOf(pod) ?? ""))
+        var done = pods.Where(pod => pod.Status.Phase == PodPhase.Succeeded)
+            .Select(IndexOf).OfType<string>().ToHashSet();
+        return pods.Where(pod => pod.Status.Phase == PodPhase.Failed && !done.Contains(IndexOf(pod) ?? ""))
             .OrderBy(pod => pod.Metadata.IsBeingDeleted).ThenByDescending(pod => pod.Metadata.CreationTimestamp)
             // A sidecar is an init container that is stopped after the others, so look at those first.
             .Select(pod => new FailedContainer(pod, pod.Status.ContainerStatuses

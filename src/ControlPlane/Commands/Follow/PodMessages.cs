@@ -64,7 +64,7 @@ internal static class PodMessages
     public static (string What, Color? Color) Outcome(Pod pod)
     {
         var duration = DurationOf(pod) is { } time ? $" in {Durations.Exact(time)}" : "";
-        if (pod.Status.Phase == "Succeeded") return ($"done{duration}", null);
+        if (pod.Status.Phase == PodPhase.Succeeded) return ($"done{duration}", null);
         foreach (var status in pod.Status.ContainerStatuses)
         {
             if (status.State.Terminated is not { ExitCode: not 0 } ended) continue;

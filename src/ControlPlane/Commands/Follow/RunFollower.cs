@@ -20,7 +20,7 @@ internal static class RunFollower
         Terminal terminal, CancellationToken cancellationToken)
     {
         var run = await FollowAsync(client, latest, terminal, terminal.Out, cancellationToken);
-        if (StepsOf(run).FirstOrDefault(step => step.Phase == "Failed") is not { } failed) return;
+        if (StepsOf(run).FirstOrDefault(step => step.Phase == WorkflowPhase.Failed) is not { } failed) return;
         var explanation = failed is { Job: null } or { Reason: "Stopped" or "InvalidOutputs" or "OutputsTooLarge" }
             ? new Explanation($": {failed.Message}", $"describe workflowrun/{latest.Name}", [])
             : await ExplainAsync(client, logs, latest.Namespace!, failed.Job, cancellationToken);
@@ -87,11 +87,11 @@ internal static class RunFollower
         void Report(ResourceObject? item)
         {
             run = item?.As<WorkflowRun>() ?? throw new CommandException($"run {key.Name} was deleted");
-            foreach (var step in StepsOf(run).Where(step => step is not { Phase: "Pending", Message: null }))
+            foreach (var step in StepsOf(run))
             {
-                if (!printed.Add(step)) continue;
+                if (step is { Phase: WorkflowPhase.Pending, Message: null } || !printed.Add(step)) continue;
                 var name = step.DisplayName.PadRight(run.Spec.Steps.Max(other => other.Name.Length));
-                var detail = step is { Phase: "Running", Job: not null } ? $"job/{step.Job}" : step.Message;
+                var detail = step is { Phase: WorkflowPhase.Running, Job: not null } ? $"job/{step.Job}" : step.Message;
                 progress.WriteLine($"{name}  {step.Phase,-9}  {detail}".TrimEnd());
             }
 

@@ -59,7 +59,7 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
             terminal.Out.WriteLine($"{label}  {outcome}");
             var run = await RunFollower.FollowAsync(client, started, terminal, TerminalWriter.Null, cancellation);
             terminal.Out.WriteLine($"{label}  {run.Status.Phase}  {run.Status.Message}".TrimEnd());
-            if (run.Status.Phase == "Failed") Interlocked.Increment(ref failedCount);
+            if (run.Status.Phase == WorkflowPhase.Failed) Interlocked.Increment(ref failedCount);
         });
         if (failedCount == 0) return;
         throw new CommandException($"{failedCount} of {slots.Count} runs failed; retry each with: "

@@ -92,7 +92,7 @@ internal static class DescribeCommand
         var pods = (await cluster.Client.ListAsync(Pod.Resource,
             new(item.Namespace, $"batch.kubernetes.io/controller-uid={item.Uid}"), cancellationToken)).Items;
         var last = pods.Select(pod => pod.As<Pod>())
-            .Where(pod => pod.Status.Phase == "Failed").MaxBy(pod => pod.Metadata.CreationTimestamp);
+            .Where(pod => pod.Status.Phase == PodPhase.Failed).MaxBy(pod => pod.Metadata.CreationTimestamp);
         return last is null ? [JobMessages.Current(job)]
             : [JobMessages.Current(job), $"its last pod, {last.Metadata.Name}, {PodMessages.Outcome(last).What}"];
     }

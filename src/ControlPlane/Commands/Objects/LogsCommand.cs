@@ -95,7 +95,7 @@ internal static class LogsCommand
             return (failed.Pod.Metadata.Name, failed.Container);
         }
 
-        return (pods.OrderByDescending(pod => pod.As<Pod>().Status.Phase == "Running")
+        return (pods.OrderByDescending(pod => pod.As<Pod>().Status.Phase == PodPhase.Running)
             .ThenByDescending(pod => pod.As<Pod>().Metadata.CreationTimestamp).First().Name, null);
     }
 
@@ -104,7 +104,8 @@ internal static class LogsCommand
     {
         var status = run.As<WorkflowRun>().Status;
         var step = status.Steps.Concat(status.Items).Where(one => one is { Job: not null, StartTime: not null })
-            .OrderBy(one => (one.Phase == "Failed", one.Phase == "Running", one.StartTime)).LastOrDefault()
+            .OrderBy(one => (one.Phase == WorkflowPhase.Failed, one.Phase == WorkflowPhase.Running, one.StartTime))
+            .LastOrDefault()
             ?? throw new CommandException($"{ObjectLabel.Of(run)} has not started a step yet; see why with: "
                 + $"controlplane describe {ObjectLabel.Of(run)}");
         return cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, step.Job!), cancellationToken);

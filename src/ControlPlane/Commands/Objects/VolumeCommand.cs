@@ -87,7 +87,8 @@ internal static class VolumeCommand
     {
         var lasts = (await cluster.Client.ListAsync(VolumeBackup.Resource, new(cluster.Namespace), stop)).Items
             .Select(item => item.ToDocument())
-            .Where(backup => backup.Text("spec", "claim") == claim && backup.Text("status", "phase") == "Succeeded")
+            .Where(backup => backup.Text("spec", "claim") == claim)
+            .Where(backup => backup.Text("status", "phase") == VolumeCopyPhase.Succeeded)
             .OrderByDescending(backup => backup.Text("status", "file"), StringComparer.Ordinal)
             .DistinctBy(backup => ClaimBackups.OriginOf(backup.Text("status", "file"))).ToList();
         return lasts switch
@@ -147,7 +148,7 @@ internal static class VolumeCommand
         watch.Revision = created.ResourceVersion;
         var result = await ProgressIndicator.ShowAsync(terminal, created.Name, WatchAsync(), bytes: () => bytes);
         var message = result.Text("message");
-        if (result.Text("phase") == "Failed") throw new CommandException(message);
+        if (result.Text("phase") == VolumeCopyPhase.Failed) throw new CommandException(message);
         if (message != "") terminal.Error.WriteLine($"warning: {message}");
         var destination = result.TextOrNull("file") ?? $"node {result.Text("node")}";
         terminal.Out.WriteLine($"copied {ByteSize.Format(bytes.Done)} to {destination}");

@@ -68,7 +68,7 @@ internal static class WorkflowCommand
         {
             var key = KeyOf(cluster, WorkflowRun.Resource, parsed.GetValue(name)!);
             var run = (await cluster.Client.GetAsync(key, cancellationToken)).As<WorkflowRun>();
-            if (run is not { IsFinished: true, Status.Phase: "Failed" })
+            if (run is not { IsFinished: true, Status.Phase: WorkflowPhase.Failed })
             {
                 throw new CommandException(run.IsFinished
                     ? $"run {key.Name} has no failed step; start a new run with: controlplane workflow run"
