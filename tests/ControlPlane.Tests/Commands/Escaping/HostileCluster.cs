@@ -193,7 +193,11 @@ public sealed class HostileCluster : IAsyncLifetime
         if (http.Request.Headers.Authorization == $"Bearer {RejectedContext}")
         {
             http.Response.StatusCode = 403;
-            await RespondAsync(http, "{kind: Status, status: Failure, code: 403, reason: Forbidden, message: $TEXT}");
+            // A Status, and also an error of the image registry.
+            await RespondAsync(http, """
+                {kind: Status, status: Failure, code: 403, reason: Forbidden, message: $TEXT,
+                  errors: [{message: $TEXT}]}
+                """);
         }
         else if (path.EndsWith("/log", StringComparison.Ordinal))
         {
