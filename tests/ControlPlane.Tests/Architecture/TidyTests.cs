@@ -101,6 +101,24 @@ public sealed partial class TidyTests
     }
 
     [Fact]
+    public void One_catch_block_turns_a_404_into_null()
+    {
+        // Its null is not a missing object: it means that a write needs no retry.
+        const string Exempt = "src/ControlPlane.Agent/Pods/StatusWriter.cs";
+        var catching = Repository.Files("src", ".cs", ".razor")
+            .Where(path => path != Exempt && NotFoundAsNull().IsMatch(Repository.Read(path)));
+        Assert.Equal(["src/ControlPlane.Client/ResourceClientExtensions.cs"], catching);
+    }
+
+    [Fact]
+    public void Phases_are_named_by_their_constants()
+    {
+        var literals = Repository.Files("src", ".cs", ".razor")
+            .SelectMany(path => PhaseLiteral().Matches(Repository.Read(path)).Select(match => $"{path}: {match}"));
+        Assert.Empty(literals.Select(literal => $"use PodPhase or one of its siblings: {literal}"));
+    }
+
+    [Fact]
     public void No_file_contains_a_developer_path()
     {
         var leaks = CodeFiles(".cs", ".md", ".csproj", ".props", ".yaml", ".json", ".txt")
@@ -154,4 +172,12 @@ public sealed partial class TidyTests
 
     [GeneratedRegex(@"(?<![\w.])/(root|work|farm)/\w")]
     private static partial Regex MachinePath();
+
+    [GeneratedRegex(@"catch \(ApiException \w+\)\s+when \([^{]*(IsNotFound|404)[^{]*\{(\s*//.*)*\s*return null;")]
+    private static partial Regex NotFoundAsNull();
+
+    // Only after the word "phase", because conditions and event reasons use some of the same words.
+    [GeneratedRegex(@"[Pp]hase\b.*""(Pending|Running|Succeeded|Failed|Skipped"
+        + @"|Bound|Lost|Available|Released|Active|Terminating)""")]
+    private static partial Regex PhaseLiteral();
 }
