@@ -66,7 +66,18 @@ internal sealed class AgentComponents(TaskSupervisor tasks) : IAsyncDisposable
         if (IsDisposed) return;
         IsDisposed = true;
         await tasks.DisposeAsync();
-        await tasks.ForEachAsync("agent-shutdown", Reversed, component => component.GetType().Name, DisposeOneAsync);
+        foreach (var component in Reversed)
+        {
+            try
+            {
+                await DisposeOneAsync(component);
+            }
+            catch (Exception error)
+            {
+                // Also a cancellation, which the stopped supervisor's ForEachAsync would take for its own.
+                tasks.Report("agent-shutdown", error, component.GetType().Name);
+            }
+        }
     }
 
     private static async Task DisposeOneAsync(IAgentComponent component)

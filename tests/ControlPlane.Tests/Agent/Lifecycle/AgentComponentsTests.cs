@@ -78,11 +78,13 @@ public sealed class AgentComponentsTests : IAsyncDisposable
         Assert.Equal(["tear down b"], _calls);
     }
 
-    [Fact]
-    public async Task A_failed_disposal_is_logged_and_the_other_components_are_disposed()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_failed_disposal_is_logged_and_the_other_components_are_disposed(bool isCanceled)
     {
         Add("a");
-        Add("b", failsAt: "dispose");
+        Add("b", failsAt: "dispose").IsFailureCancellation = isCanceled;
 
         await _components.DisposeAsync();
         Assert.Equal(["dispose b", "task agent-shutdown failed for Recorder: dispose b failed", "dispose a"], _calls);
@@ -116,6 +118,8 @@ public sealed class AgentComponentsTests : IAsyncDisposable
     {
         public Task Serving { get; set; } = Task.CompletedTask;
 
+        public bool IsFailureCancellation { get; set; }
+
         public void Start() => Record("start");
 
         public void OnNodeChanged(Node node) => Record("node");
@@ -139,7 +143,9 @@ public sealed class AgentComponentsTests : IAsyncDisposable
         private void Record(string step)
         {
             calls.Enqueue($"{step} {name}");
-            if (step == failsAt) throw new IOException($"{step} {name} failed");
+            if (step != failsAt) return;
+            var message = $"{step} {name} failed";
+            throw IsFailureCancellation ? new TaskCanceledException(message) : new IOException(message);
         }
     }
 }
