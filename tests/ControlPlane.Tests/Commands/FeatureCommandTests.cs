@@ -43,6 +43,17 @@ public sealed class FeatureCommandTests
     }
 
     [Fact]
+    public void The_list_only_warns_of_a_server_that_reports_no_level()
+    {
+        var data = new Dictionary<string, string> { ["reclaim"] = "true" };
+        var output = new StringWriter();
+        var error = new StringWriter();
+        FeatureCommand.Print(new() { Data = data }, Servers(null, "5 ?"), new Terminal(output, error, TextReader.Null));
+        Assert.Matches("(?m)^reclaim +enabled +0.3 ", output.ToString());
+        Assert.Contains("features of 0.3 may be pending: the release of s2 is unknown", error.ToString());
+    }
+
+    [Fact]
     public async Task A_release_enables_its_features_but_not_its_version_level_or_other_releases()
     {
         var api = ClusterWith(null);

@@ -39,8 +39,10 @@ internal static class FeatureCommand
             if (state == "enabled" && servers is not null
                 && FeatureSupport.FindProblem(servers, feature.Release) is { } problem)
             {
-                state = "pending";
-                problems.Add($"features of {feature.Release.Name} are pending: {problem}");
+                // A server that reports no level may well know the feature.
+                var isPending = servers.Members.Any(member => member.VersionLevel < feature.Release.VersionLevel);
+                if (isPending) state = "pending";
+                problems.Add($"features of {feature.Release.Name} {(isPending ? "are" : "may be")} pending: {problem}");
             }
 
             rows.Add([feature.Name, state, feature.Release.Name, feature.Description]);
@@ -103,24 +105,15 @@ internal static class FeatureCommand
                 $"unknown feature \"{name}\"; use a release ({ReleaseNames}), or one of {FeatureNames}");
 
             using var cluster = options.Connect(parsed, terminal);
-            var servers = await ListServersAsync(cluster, terminal, cancellationToken);
-            if (FeatureSupport.FindProblem(servers, release) is { } problem)
-            {
-                throw new CommandException($"cannot enable {name}: {problem}");
-            }
-
+            await RequireSupportAsync(name, release, cluster, terminal, cancellationToken);
             if (releaseSwitch is not null)
             {
                 await releaseSwitch.EnableAsync(cluster.Client, isDryRun, terminal.Out, cancellationToken);
             }
-            else if (isDryRun)
-            {
-                ReleaseSwitch.PrintEnabled(feature!, isDryRun, terminal.Out);
-            }
             else
             {
-                await SetAsync(cluster.Client, name, "true", cancellationToken);
-                terminal.Out.WriteLine($"feature {name} enabled");
+                if (!isDryRun) await SetAsync(cluster.Client, name, "true", cancellationToken);
+                ReleaseSwitch.PrintEnabled(feature!, isDryRun, terminal.Out);
             }
 
             return ExitCode.Success;
@@ -156,6 +149,27 @@ internal static class FeatureCommand
 
     private static ClusterFeature? FindFeature(string name) =>
         ClusterFeature.All.FirstOrDefault(feature => feature.Name == name);
+
+    /// <exception cref="CommandException">Some server may not know the release's features.</exception>
+    private static async Task RequireSupportAsync(
+        string name, ProductRelease release, Cluster cluster, Terminal terminal, CancellationToken cancellationToken)
+    {
+        MemberListing servers;
+        try
+        {
+            servers = await ListServersAsync(cluster, terminal, cancellationToken);
+        }
+        catch (ApiException forbidden) when (forbidden.Status.Code == 403)
+        {
+            throw new CommandException($"cannot enable {name}; ask an administrator to run this command",
+                $"listing the servers failed: {forbidden.Message}");
+        }
+
+        if (FeatureSupport.FindProblem(servers, release) is { } problem)
+        {
+            throw new CommandException($"cannot enable {name}: {problem}");
+        }
+    }
 
     private static async Task<MemberListing> ListServersAsync(
         Cluster cluster, Terminal terminal, CancellationToken cancellationToken) =>
