@@ -49,12 +49,12 @@ internal sealed class PrintableText(int literalLength, int formattedCount)
 
     /// <summary>
     /// Escapes a string that may have several lines, such as a server's error or a file in a ConfigMap. The lines after
-    /// the first are marked with a bar, so that they cannot pass for ours.
+    /// the first are marked with a bar, so that they cannot pass for ours. A tab becomes four spaces.
     /// </summary>
     /// <param name="column">Where the text of those lines starts, counting from 0. At least 2.</param>
     public static PrintableText Quote(string text, int column = 4)
     {
-        var lines = text.TrimEnd('\n').Split('\n').Select(Escape);
+        var lines = text.TrimEnd('\n').Replace("\t", "    ").Split('\n').Select(Escape);
         var quoted = new PrintableText(text.Length, 0);
         quoted._text.AppendJoin(Environment.NewLine + QuoteMark.PadLeft(column), lines);
         return quoted;

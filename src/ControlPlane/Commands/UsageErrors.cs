@@ -57,11 +57,11 @@ internal static class UsageErrors
         }
 
         // "Argument 'xml' not recognized. Must be one of:\n\t'wide'..." does not name the option.
-        if (error.Message.Contains("Must be one of", StringComparison.Ordinal)
-            && error.SymbolResult is OptionResult option)
+        if (error.Message.Contains("Must be one of", StringComparison.Ordinal))
         {
             var words = error.Message.Split('\'').Where((_, i) => i % 2 == 1).ToList();
-            return $"{option.Option.Name}: \"{words[0]}\" is not one of "
+            var subject = error.SymbolResult is OptionResult option ? $"{option.Option.Name}: " : "";
+            return $"{subject}\"{words[0]}\" is not one of "
                 + $"{string.Join(", ", words.Skip(1))}{Hints.DidYouMean(words[0], words.Skip(1))}";
         }
 

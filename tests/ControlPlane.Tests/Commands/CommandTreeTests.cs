@@ -15,6 +15,8 @@ public sealed class CommandTreeTests
         "error: unknown option \"--outptu\"; did you mean \"--output\"?\nSee 'controlplane get --help'.\n")]
     [InlineData("get pods -o xml",
         "error: --output: \"xml\" is not one of wide, yaml, json, name\nSee 'controlplane get --help'.\n")]
+    [InlineData("completion tcsh",
+        "error: \"tcsh\" is not one of bash, zsh, fish\nSee 'controlplane completion --help'.\n")]
     [InlineData("logs x --tail many", "error: --tail: \"many\" is not a number\nSee 'controlplane logs --help'.\n")]
     [InlineData("logs x --since soon",
         "error: --since: \"soon\" is not a duration; use a value such as 30s, 5m or 1h30m\n")]

@@ -38,8 +38,8 @@ public sealed class TerminalWriterTests
     [Fact]
     public void A_quotation_keeps_its_lines_and_marks_the_later_ones()
     {
-        Writer.WriteLine($"error: {PrintableText.Quote("one\ntwo\e\n")}");
-        Assert.Equal("error: one\n  | two^[\n", _output.ToString());
+        Writer.WriteLine($"error: {PrintableText.Quote("one\n\ttwo\e\n")}");
+        Assert.Equal("error: one\n  |     two^[\n", _output.ToString());
     }
 
     [Theory]
