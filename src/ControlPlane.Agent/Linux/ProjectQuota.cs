@@ -90,7 +90,7 @@ internal static partial class ProjectQuota
     private static void SetProject(SafeFileHandle file, int id)
     {
         var attributes = AttributesOf(file);
-        attributes[FlagsWord] = attributes[FlagsWord] | InheritFlag;
+        attributes[FlagsWord] |= InheritFlag;
         attributes[ProjectWord] = id;
         Check(Control(file, SetAttributes, attributes));
     }

@@ -96,13 +96,7 @@ internal static class TaskSandbox
         TaskFields.WarnOfMesosNames(file);
         var options = file.IsObject ? file : null;
         var name = options?["destPath"].Or(options["outputFile"]).Text ?? url.Segments[^1].Trim('/');
-        var unpack = name switch
-        {
-            _ when TarEndings.Any(name.EndsWith) => "tar xf",
-            _ when name.EndsWith(".zip") => "unzip -oq",
-            _ when name.EndsWith(".gz") => "gunzip -f",
-            _ => null,
-        };
+        var unpack = UnpackCommandOf(name);
         string? then = null;
         if (options?["executable"].Flag == true) then = "chmod +x";
         else if (unpack is not null && options?["extract"].Flag != false) then = unpack;
@@ -112,5 +106,12 @@ internal static class TaskSandbox
         fetcher.Json["command"] =
             Words("/bin/sh", "-c", then is null ? Download : $"{Download} && {then} \"./$2\"", "fetch", address, name);
         fetcher.MountSandbox(isDocker: false);
+    }
+
+    private static string? UnpackCommandOf(string fileName)
+    {
+        if (TarEndings.Any(fileName.EndsWith)) return "tar xf";
+        if (fileName.EndsWith(".zip")) return "unzip -oq";
+        return fileName.EndsWith(".gz") ? "gunzip -f" : null;
     }
 }

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
 using ControlPlane.Client;
 using ControlPlane.Mesos.Protocol;

@@ -8,7 +8,6 @@ using ControlPlane.Harness;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
-using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.Replica.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;

@@ -145,13 +145,19 @@ internal sealed class ContainerStartException(FailedSyscall failure)
     /// </summary>
     public bool IsExecutableMissing => failure.Call == SystemCall.Execve;
 
-    private static string RemedyFor(SystemCall call) => call switch
+    private static string RemedyFor(SystemCall call)
     {
-        _ when call == SystemCall.Clone =>
-            " (the agent cannot create namespaces: it runs in a container or lacks CAP_SYS_ADMIN)",
-        _ when call == SystemCall.Mount =>
-            " (containers require permission to mount, and a --data directory on a file system that supports an "
-                + "overlayfs upper directory, such as ext4 or xfs)",
-        _ => "",
-    };
+        if (call == SystemCall.Clone)
+        {
+            return " (the agent cannot create namespaces: it runs in a container or lacks CAP_SYS_ADMIN)";
+        }
+
+        if (call == SystemCall.Mount)
+        {
+            return " (containers require permission to mount, and a --data directory on a file system that supports an "
+                + "overlayfs upper directory, such as ext4 or xfs)";
+        }
+
+        return "";
+    }
 }

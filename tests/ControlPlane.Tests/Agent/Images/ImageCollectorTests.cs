@@ -1,6 +1,5 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;

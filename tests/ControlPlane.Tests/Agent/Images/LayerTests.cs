@@ -3,7 +3,6 @@ using System.Formats.Tar;
 using System.Text;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Harness.Images;
 using ControlPlane.Images.Layers;
 using static ControlPlane.Harness.Images.TestImage;
 
