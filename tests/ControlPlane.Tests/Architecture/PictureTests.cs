@@ -47,6 +47,12 @@ public sealed partial class PictureTests
         Assert.Empty(missing);
     }
 
+    // `dotnet test` prefers a configuration of this name, and `dotnet sln add` creates it.
+    [Fact]
+    public void The_solution_has_no_Debug_configuration_that_would_become_its_default() => Assert.False(
+        Repository.Read("ControlPlane.sln").Contains("Debug|Any CPU = "),
+        @"run: sed -i '/^[^=]*Debug|/d; /|x[68][46]/d' ControlPlane.sln");
+
     private static IEnumerable<string> References(string project)
     {
         var from = Short(project);

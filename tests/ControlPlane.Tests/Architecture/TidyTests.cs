@@ -48,6 +48,21 @@ public sealed partial class TidyTests
         Assert.Empty(unseeded.Select(path => $"use ForAll instead of Sample: {path}"));
     }
 
+    // The build checks the other style rules. For this one, `dotnet format` would have to compile everything again.
+    [Fact]
+    public void Usings_are_sorted_with_System_first()
+    {
+        static bool IsSorted(string path)
+        {
+            var names = UsingDirective().Matches(Repository.Read(path)).Select(match => match.Groups[1].Value).ToList();
+            var sorted = names.OrderBy(name => name.Split('.')[0] != "System")
+                .ThenBy(name => name, StringComparer.OrdinalIgnoreCase);
+            return names.SequenceEqual(sorted);
+        }
+
+        Assert.Empty(CodeFiles(".cs").Where(path => !IsSorted(path)).Select(path => $"run dotnet format on {path}"));
+    }
+
     [Fact]
     public void No_file_has_more_than_600_lines()
     {
@@ -160,6 +175,9 @@ public sealed partial class TidyTests
 
     [GeneratedRegex(@"\b(TODO|FIXME|HACK|NotImplementedException)\b")]
     private static partial Regex OpenWork();
+
+    [GeneratedRegex(@"(?m)^using ([\w.]+);$")]
+    private static partial Regex UsingDirective();
 
     [GeneratedRegex(@"#\d+")]
     private static partial Regex IssueNumber();
