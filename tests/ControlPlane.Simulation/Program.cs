@@ -15,7 +15,7 @@ internal static class Program
     {
         ["seeds", .. var rest] => Seeds(rest),
         ["controlplane", .. var rest] => WholeControlPlane(rest),
-        ["scenario", var path] => ClusterStage.Play(path),
+        ["scenario", _, ..] => ClusterStage.Play(words[1..]),
         ["mutants", .. var rest] => Mutants(rest),
         // Mirrors the entry point that the test runner would generate.
         _ when words.Any(word => word is "--server" or "--internal-msbuild-node") =>

@@ -78,15 +78,21 @@ internal sealed partial class ClusterStage : IScenarioTarget
         _changed.Clear();
     }
 
-    /// <summary>Runs one scenario file. Takes over the process's thread pool.</summary>
-    /// <returns>The exit code: 0 if the output matches the file.</returns>
-    public static int Play(string path)
+    /// <summary>Runs scenario files, each in a new cluster. Takes over the process's thread pool.</summary>
+    /// <returns>The exit code: 0 if the output of each matches its file.</returns>
+    public static int Play(string[] paths)
     {
         SingleThread.Claim();
+        return paths.Max(PlayOne);
+    }
+
+    private static int PlayOne(string path)
+    {
         var scratch = Directory.CreateTempSubdirectory("controlplane-scenario-");
         try
         {
             Scenario.Check(path, new ClusterStage(scratch));
+            Console.WriteLine($"{path}: passed");
             return 0;
         }
         catch (Xunit.Sdk.XunitException difference)

@@ -5,12 +5,18 @@ using Xunit;
 namespace ControlPlane.Simulation.ControlPlanes;
 
 /// <summary>
-/// Simulates whole control planes. Each runs in its own process, because a run takes over the thread pool.
+/// Simulates whole control planes. They run in child processes, because a run takes over the thread pool.
 /// </summary>
 public sealed class ControlPlaneTests
 {
     private const int DefaultSeedCount = 4;
     private const string ScenarioDirectory = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
+
+    // The scenarios share a process, because compiling the control plane takes longer than playing them.
+    private static readonly Lazy<string> ScenarioOutput = new(() => Tool.Run(
+        "dotnet",
+        [typeof(ControlPlaneTests).Assembly.Location, "scenario", .. Repository.Files(ScenarioDirectory, ".txt")],
+        AppContext.BaseDirectory).Output);
 
     public static TheoryData<string> Scenarios() =>
         [.. Repository.Files(ScenarioDirectory, ".txt").Select(path => Path.GetRelativePath(ScenarioDirectory, path))];
@@ -19,11 +25,8 @@ public sealed class ControlPlaneTests
     [MemberData(nameof(Scenarios))]
     public void A_scenario_matches_its_expected_output(string name)
     {
-        var (exitCode, output, _) = Tool.Run(
-            "dotnet",
-            [typeof(ControlPlaneTests).Assembly.Location, "scenario", Path.Combine(ScenarioDirectory, name)],
-            AppContext.BaseDirectory);
-        Assert.True(exitCode == 0, output);
+        var output = ScenarioOutput.Value;
+        Assert.True(output.Contains($"{ScenarioDirectory}/{name}: passed"), output);
     }
 
     [Fact]
