@@ -7,6 +7,11 @@ namespace ControlPlane.Conformance;
 [Collection(nameof(HostPortTests))]
 public sealed class HostPortTests
 {
+    // The page's Marathon app listens on an allocated port.
+    [SlowFact(budgetSeconds: 180)]
+    public Task Imported_files_run_as_the_page_shows() =>
+        ManualTests.RunAsync("docs/guides/migrating.md", Kubectl.Newest);
+
     [SlowFact(budgetSeconds: 300)]
     public async Task Two_replicas_of_a_host_process_share_a_node_and_their_Service_finds_both_ports()
     {

@@ -30,9 +30,6 @@ public sealed partial class ManualTests
     public Task The_shared_pool_prints_what_the_page_shows() => RunAsync("docs/guides/frameworks.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
-    public Task Imported_files_run_as_the_page_shows() => RunAsync("docs/guides/migrating.md", Kubectl.Newest);
-
-    [SlowFact(budgetSeconds: 180)]
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
     [SlowFact(budgetSeconds: 180)]
@@ -88,7 +85,7 @@ public sealed partial class ManualTests
     public Task The_ingress_guide_prints_what_the_page_shows() => RunAsync("docs/guides/ingress.md", Kubectl.Newest);
 
     // The first command starts a server, and at most one other ends with an ampersand.
-    private static async Task RunAsync(
+    internal static async Task RunAsync(
         string page, string version, Action<Scratch, Dictionary<string, string>>? prepare = null,
         Func<string, string>? edit = null)
     {
