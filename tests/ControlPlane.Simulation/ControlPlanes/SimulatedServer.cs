@@ -17,8 +17,11 @@ internal sealed class SimulatedServer
     private readonly CancellationTokenSource _stopping = new();
 
     // Holds only this server's view of the leadership.
-    private readonly LocalStore _member = new() { Leadership = new(new MemberId(1), new MemberId(2), Term: 0,
-        IsReady: false) };
+    private readonly LocalStore _member = new()
+    {
+        Leadership = new(new MemberId(1), new MemberId(2), Term: 0,
+        IsReady: false)
+    };
     private readonly LocalStore _store;
 
     public SimulatedServer(

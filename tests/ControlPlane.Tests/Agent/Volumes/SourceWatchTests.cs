@@ -14,8 +14,12 @@ public sealed class SourceWatchTests(ServerFixture server) : IClassFixture<Serve
     private static readonly SourceName Login = new(SourceKind.Secret, "login");
 
     private readonly HttpResourceClient _agent =
-        new(new ApiConnection(new ClientConfig { Servers = [server.Address], BearerToken = () =>
-            ServerFixture.NodeToken }));
+        new(new ApiConnection(new ClientConfig
+        {
+            Servers = [server.Address],
+            BearerToken = () =>
+            ServerFixture.NodeToken
+        }));
 
     private string _space = "";
 

@@ -41,7 +41,8 @@ public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerF
         RelayedAgent Connect()
         {
             RelayedAgent agent = new(1, new RelayLink(null!, time), null!, time,
-                default) { ConnectedAt = time.GetTimestamp() };
+                default)
+            { ConnectedAt = time.GetTimestamp() };
             connections.Register(agent, ["n"]);
             return agent;
         }
@@ -72,7 +73,8 @@ public sealed class AgentPingTests(ServerFixture server) : IClassFixture<ServerF
         RelayedAgent Connect(string node)
         {
             RelayedAgent agent = new(1, new RelayLink(null!, time), null!, time,
-                default) { ConnectedAt = time.GetTimestamp() };
+                default)
+            { ConnectedAt = time.GetTimestamp() };
             connections.Register(agent, [node]);
             return agent;
         }
