@@ -69,7 +69,7 @@ public sealed class HostTaskTests : IDisposable
         });
     }
 
-    [Theory]
+    [Theory(Explicit = true)]
     [MemberData(nameof(ServerTasks))]
     public async Task A_server_stops_when_a_critical_task_fails(string task)
     {

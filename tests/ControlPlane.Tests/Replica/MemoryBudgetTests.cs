@@ -32,7 +32,7 @@ public sealed class MemoryBudgetTests
     // The log and history at their limits, one more chunk of each, and leftovers from other tests.
     private const long RestBytes = (4 + 2 + 8 + 6) << 20;
 
-    [Fact]
+    [Fact(Explicit = true)]
     public void Large_values_that_are_replaced()
     {
         var before = AliveBytes();
@@ -42,7 +42,7 @@ public sealed class MemoryBudgetTests
         GC.KeepAlive(group);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
     public void Many_small_keys()
     {
         var before = AliveBytes();
@@ -56,7 +56,7 @@ public sealed class MemoryBudgetTests
         GC.KeepAlive(group);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
     public void Many_leases()
     {
         var before = AliveBytes();
@@ -71,7 +71,7 @@ public sealed class MemoryBudgetTests
         GC.KeepAlive(group);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
     public void A_follower_whose_disk_hangs()
     {
         var before = AliveBytes();

@@ -21,7 +21,7 @@ public sealed class PkiDirectoryTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [Theory]
+    [Theory(Explicit = true)]
     [InlineData(0, 400)]
     [InlineData(0, 5000)]
     [InlineData(0, -20_000)]

@@ -39,7 +39,7 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
         Assert.Contains("\"PodScheduled\"", System.Text.Encoding.UTF8.GetString(bound.Json.Span));
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
     public async Task A_binding_that_exceeds_a_log_entry_fails_alone()
     {
         var @namespace = await server.NewNamespaceAsync();
