@@ -19,8 +19,7 @@ internal sealed class SimulatedServer
     // Holds only this server's view of the leadership.
     private readonly LocalStore _member = new()
     {
-        Leadership = new(new MemberId(1), new MemberId(2), Term: 0,
-        IsReady: false)
+        Leadership = new(new MemberId(1), new MemberId(2), Term: 0, IsReady: false),
     };
     private readonly LocalStore _store;
 

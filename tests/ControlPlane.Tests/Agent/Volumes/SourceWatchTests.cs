@@ -17,8 +17,7 @@ public sealed class SourceWatchTests(ServerFixture server) : IClassFixture<Serve
         new(new ApiConnection(new ClientConfig
         {
             Servers = [server.Address],
-            BearerToken = () =>
-            ServerFixture.NodeToken
+            BearerToken = () => ServerFixture.NodeToken,
         }));
 
     private string _space = "";
