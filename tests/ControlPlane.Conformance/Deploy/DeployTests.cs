@@ -85,7 +85,10 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         {
             await browser.DoAsync($"click Roll back to {release}", $"see app rollback -n default -a shop {release}",
                 "follow #go", $"see Done: Roll back to {release}", $"see serves {page}");
-            Assert.Equal(page, await http.GetStringAsync($"http://{_pool.AddressOf(1)}"));
+
+            // The rollout ends when the old pod is deleted, and the proxy learns of that later. No request may fail.
+            await Eventually.BecomesAsync(
+                () => http.GetStringAsync($"http://{_pool.AddressOf(1)}"), served => served == page, Timeout);
             Assert.EndsWith(await kubectl.OkAsync("get", "imagetag/shop.latest", "-o", "jsonpath={.spec.digest}"),
                 await kubectl.OkAsync("get", "deployment/shop-web", "-o", "jsonpath={..image}"));
         }
