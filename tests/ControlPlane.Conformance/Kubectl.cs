@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
@@ -7,6 +8,9 @@ internal sealed class Kubectl
 {
     /// <summary>The version for tests that need only one.</summary>
     public const string Newest = "1.33";
+
+    // What each binary prints for `version --client`. Most tests look for a kubectl, and a probe takes 0.2 s of CPU.
+    private static readonly ConcurrentDictionary<string, Task<Finished>> Probes = new();
 
     private readonly string _path;
     private readonly string _kubeconfig;
@@ -125,7 +129,9 @@ internal sealed class Kubectl
 
     private static async Task<bool> IsVersionAsync(string path, string version)
     {
-        var result = await BinaryProcess.RunAsync(path, Path.GetTempPath(), null, ["version", "--client"]);
+        var result = await Probes.GetOrAdd(
+            path, _ => BinaryProcess.RunAsync(path, Path.GetTempPath(), null, ["version", "--client"]));
+
         // Up to 1.27, the version is embedded in longer output.
         return result.Output.Contains($"v{version}.");
     }
