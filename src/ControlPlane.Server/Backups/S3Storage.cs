@@ -1,3 +1,5 @@
+using System.Net;
+using System.Security.Cryptography;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
@@ -11,13 +13,17 @@ internal sealed class S3Storage : IBackupStorage
     private const int PartBytes = 16 << 20;
 
     private readonly S3Location _location;
+    private readonly S3Timeouts _timeouts;
+    private readonly S3Requests _requests;
     private readonly AmazonS3Client _client;
 
-    public S3Storage(S3Location location)
+    public S3Storage(S3Location location, S3Timeouts? timeouts = null)
     {
         // Everything is explicit, so the SDK has no reason to query an instance metadata service. This makes sure.
         Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
         _location = location;
+        _timeouts = timeouts ?? S3Timeouts.Default;
+        _requests = new(location, _timeouts);
         AWSCredentials credentials = location.SessionToken is { } token
             ? new SessionAWSCredentials(location.AccessKey, location.SecretKey, token)
             : new BasicAWSCredentials(location.AccessKey, location.SecretKey);
@@ -27,7 +33,10 @@ internal sealed class S3Storage : IBackupStorage
             AuthenticationRegion = location.Region,
             DefaultConfigurationMode = DefaultConfigurationMode.Standard,
             ForcePathStyle = true,
-            Timeout = TimeSpan.FromMinutes(5),
+
+            // S3Requests has the timeouts and the retries.
+            Timeout = TimeSpan.FromHours(1),
+            MaxErrorRetry = 0,
 
             // Many compatible services lack the newer checksums. The signature covers each part's SHA-256 anyway.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
@@ -40,32 +49,24 @@ internal sealed class S3Storage : IBackupStorage
     public async Task WriteAsync(string name, Stream content, CancellationToken stop)
     {
         var key = _location.Prefix + name;
-        var id = (await ExplainAsync(_client.InitiateMultipartUploadAsync(Bucket, key, stop))).UploadId;
+        var upload = await _requests.SendAsync(token => _client.InitiateMultipartUploadAsync(Bucket, key, token), stop);
         try
         {
             var part = new byte[PartBytes];
             var parts = new List<PartETag>();
+            var totalBytes = 0L;
             while (await content.ReadAtLeastAsync(part, PartBytes, throwOnEndOfStream: false, stop) is > 0 and var size)
             {
-                var request = new UploadPartRequest
-                {
-                    BucketName = Bucket,
-                    Key = key,
-                    UploadId = id,
-                    PartNumber = parts.Count + 1,
-                    InputStream = new MemoryStream(part, 0, size),
-                    UseChunkEncoding = false,
-                };
-                parts.Add(new(parts.Count + 1, (await ExplainAsync(_client.UploadPartAsync(request, stop))).ETag));
+                parts.Add(await UploadAsync(key, upload.UploadId, parts.Count + 1, new(part, 0, size), stop));
+                totalBytes += size;
             }
 
-            await ExplainAsync(_client.CompleteMultipartUploadAsync(
-                new() { BucketName = Bucket, Key = key, UploadId = id, PartETags = parts }, stop));
+            await CompleteAsync(key, upload.UploadId, parts, totalBytes, stop);
         }
         catch
         {
             using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(5));
-            Task abort = _client.AbortMultipartUploadAsync(Bucket, key, id, timeout.Token);
+            Task abort = _client.AbortMultipartUploadAsync(Bucket, key, upload.UploadId, timeout.Token);
             await abort.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
@@ -73,39 +74,81 @@ internal sealed class S3Storage : IBackupStorage
 
     public async Task<(Stream Content, long SizeBytes)> ReadAsync(string name, CancellationToken stop)
     {
-        var response = await ExplainAsync(_client.GetObjectAsync(Bucket, _location.Prefix + name, stop));
-        return (response.ResponseStream, response.ContentLength);
+        var key = _location.Prefix + name;
+        var first = await _requests.SendAsync(token => _client.GetObjectAsync(Bucket, key, token), stop);
+        return (new S3Download(first, RequestFromAsync, _timeouts), first.ContentLength);
+
+        async Task<GetObjectResponse> RequestFromAsync(long offset, CancellationToken reading)
+        {
+            var request = new GetObjectRequest
+            {
+                BucketName = Bucket,
+                Key = key,
+                EtagToMatch = first.ETag,
+                ByteRange = new($"bytes={offset}-"),
+            };
+            var rest = await _requests.SendAsync(token => _client.GetObjectAsync(request, token), reading);
+            if (offset == 0 || rest.ContentRange?.StartsWith($"bytes {offset}-") == true) return rest;
+            rest.Dispose();
+            throw new IOException($"{_location}: the download of {name} was cut, and the service cannot resume it");
+        }
     }
 
+    // Version 1 of the listing, because every service has it, and some respond to version 2 as if it were version 1.
     public async Task<List<(string Name, long SizeBytes)>> ListAsync(CancellationToken stop)
     {
-        var request = new ListObjectsV2Request { BucketName = Bucket, Prefix = _location.Prefix, Delimiter = "/" };
+        var request = new ListObjectsRequest { BucketName = Bucket, Prefix = _location.Prefix, Delimiter = "/" };
         var files = new List<(string, long)>();
+        var markers = new HashSet<string>();
         while (true)
         {
-            var page = await ExplainAsync(_client.ListObjectsV2Async(request, stop));
-            files.AddRange((page.S3Objects ?? []).Select(file => (file.Key[request.Prefix.Length..], file.Size ?? 0)));
-            if (page.IsTruncated != true) return files;
-            request.ContinuationToken = page.NextContinuationToken;
+            var page = await _requests.SendAsync(token => _client.ListObjectsAsync(request, token), stop);
+            var objects = page.S3Objects ?? [];
+            files.AddRange(objects.Select(file => (file.Key[request.Prefix.Length..], file.Size ?? 0)));
+            if (page.IsTruncated != true) return [.. files.Distinct()];
+            request.Marker = page.NextMarker is [_, ..] next ? next : objects.LastOrDefault()?.Key;
+            if (request.Marker is not null && markers.Add(request.Marker)) continue;
+            throw new IOException($"{_location}: the listing is truncated and does not continue; check the service");
         }
     }
 
     public Task DeleteAsync(string name, CancellationToken stop) =>
-        ExplainAsync(_client.DeleteObjectAsync(Bucket, _location.Prefix + name, stop));
+        _requests.SendAsync(token => _client.DeleteObjectAsync(Bucket, _location.Prefix + name, token), stop);
 
     public void Dispose() => _client.Dispose();
 
-    private async Task<T> ExplainAsync<T>(Task<T> request)
+    private async Task<PartETag> UploadAsync(
+        string key, string uploadId, int number, ArraySegment<byte> part, CancellationToken stop)
+    {
+        // A bucket with Object Lock rejects a part without it.
+        var md5 = Convert.ToBase64String(MD5.HashData(part));
+        var response = await _requests.SendAsync(token => _client.UploadPartAsync(new UploadPartRequest
+        {
+            BucketName = Bucket,
+            Key = key,
+            UploadId = uploadId,
+            PartNumber = number,
+            InputStream = new MemoryStream(part.Array!, part.Offset, part.Count),
+            MD5Digest = md5,
+            UseChunkEncoding = false,
+        }, token), stop);
+        return new(number, response.ETag);
+    }
+
+    private async Task CompleteAsync(
+        string key, string uploadId, List<PartETag> parts, long sizeBytes, CancellationToken stop)
     {
         try
         {
-            return await request;
+            await _requests.SendAsync(token => _client.CompleteMultipartUploadAsync(
+                new() { BucketName = Bucket, Key = key, UploadId = uploadId, PartETags = parts }, token), stop);
         }
-        catch (Exception failure) when (
-            failure is AmazonServiceException or AmazonClientException or HttpRequestException or TimeoutException)
+        catch (IOException failure)
+            when (failure.InnerException is AmazonServiceException { StatusCode: HttpStatusCode.NotFound })
         {
-            throw new IOException(
-                $"{_location}: {failure.Message.TrimEnd('.')}; check the location and the AWS_* variables", failure);
+            // An attempt whose response was lost may have completed the upload.
+            var stored = await _requests.SendAsync(token => _client.GetObjectMetadataAsync(Bucket, key, token), stop);
+            if (stored.ContentLength != sizeBytes) throw;
         }
     }
 }
