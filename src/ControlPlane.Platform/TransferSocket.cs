@@ -83,8 +83,9 @@ internal sealed class TransferSocket(WebSocket socket)
 
 /// <summary>An agent's progress. The last report has a digest or an error.</summary>
 /// <param name="Loss">The first owner or attribute that an import could not set, as a phrase after "cannot".</param>
-internal sealed record TransferReport(
-    long DoneBytes, long TotalBytes, string? Digest = null, string? Error = null, string? Loss = null);
+/// <param name="Missed">What an export has missed because it changed meanwhile, as a clause.</param>
+internal sealed record TransferReport(long DoneBytes, long TotalBytes, string? Digest = null, string? Error = null,
+    string? Loss = null, string? Missed = null);
 
 [JsonSerializable(typeof(TransferReport))]
 internal sealed partial class TransferJson : JsonSerializerContext;

@@ -15,4 +15,7 @@ internal readonly record struct FileStatus(int Type, long AllocatedBytes, uint L
     public long SizeBytes { get; init; }
 
     public (long Seconds, int Nanoseconds) Modified { get; init; }
+
+    /// <summary>The birth time, or the Unix epoch if the file system records none.</summary>
+    public (long Seconds, int Nanoseconds) Created { get; init; }
 }

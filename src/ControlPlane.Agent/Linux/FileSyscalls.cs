@@ -77,8 +77,9 @@ internal static unsafe partial class FileSyscalls
     public static FileStatus? StatusOf(int directory, string name)
     {
         const int basicFields = 0x7ff, emptyPath = 0x1000, sizeBytes = 256, blockBytes = 512, mountRoot = 0x2000;
+        const int birthTime = 0x800;
         var status = stackalloc byte[sizeBytes];
-        if (Statx(directory, Name(name), AtNoFollow | emptyPath, basicFields, status) != 0) return null;
+        if (Statx(directory, Name(name), AtNoFollow | emptyPath, basicFields | birthTime, status) != 0) return null;
         return new(*(ushort*)(status + 28) & 0xf000, *(long*)(status + 48) * blockBytes, *(uint*)(status + 16),
             (*(long*)(status + 8) & mountRoot) != 0)
         {
@@ -86,6 +87,7 @@ internal static unsafe partial class FileSyscalls
             Device = (*(uint*)(status + 128), *(uint*)(status + 132)),
             SizeBytes = *(long*)(status + 40),
             Modified = (*(long*)(status + 112), *(int*)(status + 120)),
+            Created = (*(int*)status & birthTime) == 0 ? default : (*(long*)(status + 80), *(int*)(status + 88)),
         };
     }
 

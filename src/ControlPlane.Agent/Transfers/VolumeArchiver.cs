@@ -13,9 +13,12 @@ namespace ControlPlane.Agent.Transfers;
 /// </summary>
 internal sealed class VolumeArchiver
 {
-    // Each level holds two descriptors. The path must stay below PATH_MAX, and a sparse map within a pax header.
-    private const int DepthMax = 256, PathBytesMax = 4_000, SegmentsMax = 16_000, AttributeBytesMax = 256 << 10;
+    // Each level holds two descriptors. The path must stay below PATH_MAX.
+    private const int DepthMax = 256, PathBytesMax = 4_000, AttributeBytesMax = 256 << 10;
     private const int BlockBytes = 4096;
+
+    // What the reader accepts, less the empty segment that ends a map.
+    private const int SegmentsMax = SparseMap.SegmentsMax - 1;
 
     private readonly byte[] _buffer = new byte[32 * BlockBytes];
     private readonly Dictionary<FileStatus, string> _hardLinks = [];
@@ -23,26 +26,31 @@ internal sealed class VolumeArchiver
     private readonly PaxWriter _headers;
     private readonly IncrementalHash _digest;
     private readonly Action<int> _onRead;
+    private readonly MissedFiles? _missed;
 
-    private VolumeArchiver(Stream archive, IncrementalHash digest, Action<int> onRead)
+    private VolumeArchiver(Stream archive, IncrementalHash digest, Action<int> onRead, MissedFiles? missed)
     {
         _archive = archive;
         _headers = new(archive);
         _digest = digest;
         _onRead = onRead;
+        _missed = missed;
     }
 
     /// <summary>Skips sockets, devices and other mounts.</summary>
     /// <param name="onRead">Called with each increment of the progress, and may throw to cancel.</param>
     /// <param name="root">Lends its owner, mode and attributes to the top directory, which will replace it.</param>
+    /// <param name="missed">Receives what changed in a way that the archive does not reflect.</param>
     /// <returns>A digest of the names, types, links and contents, which is the same on any file system.</returns>
-    public static string Write(string directory, Stream archive, Action<int> onRead, string? root = null)
+    public static string Write(
+        string directory, Stream archive, Action<int> onRead, string? root = null, MissedFiles? missed = null)
     {
         using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        var archiver = new VolumeArchiver(archive, digest, onRead);
+        var archiver = new VolumeArchiver(archive, digest, onRead, missed);
         using var content = Own(FileSyscalls.Open(directory, FileSyscalls.PathOnly), ".");
         archiver.Add(FileSyscalls.Open(root ?? directory, FileSyscalls.PathOnly), ".", depth: 0);
         archiver.AddEntries((int)content.DangerousGetHandle(), ".", depth: 0);
+        missed?.AddMoved((int)content.DangerousGetHandle(), DepthMax, () => onRead(0));
         archiver._headers.Finish();
         return Convert.ToHexStringLower(digest.GetHashAndReset());
     }
@@ -81,6 +89,7 @@ internal sealed class VolumeArchiver
         }
 
         if (status.IsMountPoint && depth > 0) return;
+        _missed?.OnArchived(status.Inode);
         var entry = new LayerEntry(LayerEntryKind.File, path)
         {
             Mode = mode & 0xfff,
@@ -104,7 +113,7 @@ internal sealed class VolumeArchiver
                 Begin(entry with { Kind = LayerEntryKind.HardLink, Target = _hardLinks[identity] });
                 break;
             case FileStatus.RegularType:
-                AddFile(descriptor, entry with { SizeBytes = status.SizeBytes });
+                AddFile(descriptor, entry with { SizeBytes = status.SizeBytes }, status);
                 break;
             case FileStatus.DirectoryType:
                 AddDirectory(descriptor, entry with { Kind = LayerEntryKind.Directory }, depth);
@@ -124,16 +133,35 @@ internal sealed class VolumeArchiver
         foreach (var name in RecursiveDelete.NamesIn(descriptor).Distinct().Order(StringComparer.Ordinal))
         {
             var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
-            if (inner != -Native.ErrNoSuchFile) Add(inner, $"{path}/{name}", depth + 1);
+            if (inner == -Native.ErrNoSuchFile) _missed?.Add($"{path}/{name}", "vanished");
+            else Add(inner, $"{path}/{name}", depth + 1);
         }
     }
 
-    private void AddFile(int descriptor, LayerEntry entry)
+    private void AddFile(int descriptor, LayerEntry entry, FileStatus before)
     {
         using var file = Reopen(descriptor, ref entry);
-        var segments = SegmentsOf((int)file.DangerousGetHandle(), entry.SizeBytes);
+        var segments = SegmentsOf(file, entry);
         var isSparse = segments.Sum(segment => segment.Length) < entry.SizeBytes;
         Begin(isSparse ? entry with { Segments = [.. segments, new(entry.SizeBytes, 0)] } : entry);
+        using var second = _missed is null ? null : _digest.Clone();
+        Read(file, segments, _digest, _archive, _onRead);
+        if (second is null || FileSyscalls.StatusOf(descriptor, "") is not { } after) return;
+        if ((after.SizeBytes, after.Modified) == (before.SizeBytes, before.Modified)) return;
+        if (after.SizeBytes < before.SizeBytes)
+        {
+            _missed!.Add(entry.Name, "shrank");
+            return;
+        }
+
+        // If the same bytes are read again, the file was only appended to, and the archive has an earlier state.
+        Read(file, SegmentsOf(file, entry), second, Stream.Null, _ => _onRead(0));
+        if (!second.GetCurrentHash().SequenceEqual(_digest.GetCurrentHash())) _missed!.Add(entry.Name, "changed");
+    }
+
+    private void Read(
+        SafeFileHandle file, List<SparseSegment> segments, IncrementalHash digest, Stream output, Action<int> onRead)
+    {
         foreach (var (start, length) in segments)
         {
             for (var offset = start; offset < start + length; offset += _buffer.Length)
@@ -147,27 +175,34 @@ internal sealed class VolumeArchiver
 
                 // The header has promised the size, so pad a file that has shrunk since, as tar does.
                 chunk[filled..].Clear();
-                Hash(chunk, offset);
-                _archive.Write(chunk);
-                _onRead(chunk.Length);
+                Hash(digest, chunk, offset);
+                output.Write(chunk);
+                onRead(chunk.Length);
             }
         }
     }
 
     // Aligned to blocks. The segments of a very fragmented file include its smallest holes, as zeros.
-    private static List<SparseSegment> SegmentsOf(int file, long sizeBytes)
+    private static List<SparseSegment> SegmentsOf(SafeFileHandle file, LayerEntry entry)
     {
+        var descriptor = (int)file.DangerousGetHandle();
+        var sizeBytes = entry.SizeBytes;
         var segments = new List<SparseSegment>();
-        for (var offset = 0L; offset < sizeBytes && OpenFiles.NextData(file, offset) is var (start, end);)
+        var dataBytes = 0L;
+        for (var offset = 0L; offset < sizeBytes && OpenFiles.NextData(descriptor, offset) is var (start, end);)
         {
             if (start >= sizeBytes) break;
             start &= -BlockBytes;
             offset = Math.Min(sizeBytes, (end + BlockBytes - 1) & -BlockBytes);
             segments.Add(new(start, offset - start));
+            dataBytes += offset - start;
             if (segments.Count == 2 * SegmentsMax) segments = Coalesce(segments);
         }
 
-        return Coalesce(segments);
+        // The work must follow the data, and not the size of the holes.
+        segments = Coalesce(segments);
+        return segments.Sum(segment => segment.Length) <= 2 * dataBytes ? segments : throw new IOException(
+            $"{entry.Name} has more than {SegmentsMax} extents with large holes between them; compact the file");
     }
 
     private static List<SparseSegment> Coalesce(List<SparseSegment> segments)
@@ -182,7 +217,7 @@ internal sealed class VolumeArchiver
     }
 
     // Leaves out blocks of zeros, so that the digest does not depend on where a file system has holes.
-    private void Hash(ReadOnlySpan<byte> chunk, long offset)
+    private static void Hash(IncrementalHash digest, ReadOnlySpan<byte> chunk, long offset)
     {
         Span<byte> position = stackalloc byte[sizeof(long)];
         for (var at = 0; at < chunk.Length; at += BlockBytes)
@@ -190,8 +225,8 @@ internal sealed class VolumeArchiver
             var block = chunk[at..Math.Min(chunk.Length, at + BlockBytes)];
             if (!block.ContainsAnyExcept((byte)0)) continue;
             BinaryPrimitives.WriteInt64LittleEndian(position, offset + at);
-            _digest.AppendData(position);
-            _digest.AppendData(block);
+            digest.AppendData(position);
+            digest.AppendData(block);
         }
     }
 

@@ -60,7 +60,7 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
                 TransferSocket.Digest => await DigestAsync(session, path),
                 _ => throw new IOException($"unknown operation {request.VolumeOperation}; upgrade the agent"),
             };
-            return session.Progress with { Digest = digest, Loss = session.Loss };
+            return session.Progress with { Digest = digest, Loss = session.Loss, Missed = session.Missed.Summary };
         }
         catch (Exception failure)
         {
@@ -78,7 +78,7 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
         {
             session.TotalBytes = DiskUsage.Of(path);
             using var gzip = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
-            return VolumeArchiver.Write(path, gzip, session.Advance, root: volume);
+            return VolumeArchiver.Write(path, gzip, session.Advance, root: volume, session.Missed);
         }), input => session.Channel.SendArchiveAsync(input, session.Stop));
         return digest;
     }
@@ -149,6 +149,8 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
         public long TotalBytes { get; set; }
 
         public string? Loss { get; set; }
+
+        public MissedFiles Missed { get; } = new();
 
         public TransferReport Progress => new(_doneBytes, TotalBytes);
 

@@ -10,6 +10,9 @@ internal sealed class PaxWriter(Stream archive)
 {
     private const int BlockBytes = 512;
 
+    // A longer sparse map would not fit into a pax header, and precedes the content instead (GNU format 1.0).
+    private const int HeaderSegmentsMax = 16_000;
+
     private static readonly byte[] Zeros = new byte[2 * BlockBytes];
 
     private int _paddingBytes;
@@ -24,8 +27,21 @@ internal sealed class PaxWriter(Stream archive)
         Add("uid", $"{entry.User}");
         Add("gid", $"{entry.Group}");
         Add("mtime", (entry.Seconds + (entry.Nanoseconds / 1e9m)).ToString(CultureInfo.InvariantCulture));
-        foreach (var (name, value) in entry.Attributes) Add($"SCHILY.xattr.{name}", Encoding.Latin1.GetString(value));
-        if (entry.Segments is { } segments)
+        foreach (var (name, value) in entry.Attributes)
+        {
+            Add($"SCHILY.xattr.{EscapeAttribute(name)}", Encoding.Latin1.GetString(value));
+        }
+
+        byte[] map = [];
+        if (entry.Segments is { Count: > HeaderSegmentsMax })
+        {
+            Add("GNU.sparse.major", "1");
+            Add("GNU.sparse.minor", "0");
+            Add("GNU.sparse.name", entry.Name);
+            Add("GNU.sparse.realsize", $"{entry.SizeBytes}");
+            map = MapOf(entry.Segments);
+        }
+        else if (entry.Segments is { } segments)
         {
             Add("GNU.sparse.size", $"{entry.SizeBytes}");
             Add("GNU.sparse.numblocks", $"{segments.Count}");
@@ -35,7 +51,8 @@ internal sealed class PaxWriter(Stream archive)
         WriteHeader('x', 0, records.Length);
         archive.Write(Encoding.Latin1.GetBytes(records.ToString()));
         // The kinds are declared in the order of tar's type flags.
-        WriteHeader((char)('0' + (int)entry.Kind), entry.Mode, storedBytes);
+        WriteHeader((char)('0' + (int)entry.Kind), entry.Mode, map.Length + storedBytes);
+        archive.Write(map);
 
         // A record's length includes its own digits.
         void Add(string key, string value)
@@ -49,6 +66,20 @@ internal sealed class PaxWriter(Stream archive)
     {
         archive.Write(Zeros, 0, _paddingBytes);
         archive.Write(Zeros);
+    }
+
+    /// <summary>Returns the name of an attribute that was read from an archive of this class or of GNU tar.</summary>
+    public static string UnescapeAttribute(string name) => name.Replace("%3D", "=").Replace("%25", "%");
+
+    // A record's key ends at the first "=". Any other "%" stays, for readers that do not unescape.
+    private static string EscapeAttribute(string name) =>
+        name.Replace("%25", "%2525").Replace("%3D", "%253D").Replace("=", "%3D");
+
+    private static byte[] MapOf(IReadOnlyList<SparseSegment> segments)
+    {
+        var lines = new StringBuilder().Append(segments.Count).Append('\n');
+        foreach (var (offset, length) in segments) lines.Append(offset).Append('\n').Append(length).Append('\n');
+        return Encoding.Latin1.GetBytes(lines.Append('\0', -lines.Length & (BlockBytes - 1)).ToString());
     }
 
     private void WriteHeader(char type, int mode, long sizeBytes)

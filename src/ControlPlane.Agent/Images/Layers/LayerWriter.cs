@@ -239,8 +239,11 @@ internal sealed class LayerWriter : IDisposable
             Check(FileSyscalls.ChangeMode(directory, name, mode), path, "change the mode of");
         }
 
-        foreach (var (attribute, value) in entry.Attributes)
+        foreach (var (stored, value) in entry.Attributes)
         {
+            // The archives of images come from Go, which does not escape names.
+            var attribute = IsVolume ? PaxWriter.UnescapeAttribute(stored) : stored;
+
             // Overlayfs interprets these, so a layer must not set them.
             if ((attribute.Split('.'), IsVolume) is (["trusted", ..], _) or (["user", "overlay", ..], false)) continue;
             var set = FileSyscalls.SetAttribute(directory, name, attribute, value);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Transfers;
@@ -11,6 +12,7 @@ public sealed class VolumeArchiverTests : IDisposable
     private const string Listing = "find . -printf '%p %y %m %U %G %T@ %n %l\\n' | sort | od -c";
 
     private readonly Scratch _scratch = new();
+    private string? _missed;
 
     public void Dispose()
     {
@@ -30,6 +32,7 @@ public sealed class VolumeArchiverTests : IDisposable
         var directory = FileSyscalls.Open(_scratch["a"], FileSyscalls.DirectoryOnly);
         Assert.Equal(0, FileSyscalls.SetAttribute(directory, "hard", "user.a", [0, 255, 10]));
         Assert.Equal(0, FileSyscalls.SetAttribute(directory, "d", "user.overlay.opaque", [(byte)'y']));
+        Assert.Equal(0, FileSyscalls.SetAttribute(directory, "hard", "user.b=c %3D%", [(byte)'1']));
         var acl = Convert.FromHexString(
             "0200000001000700ffffffff020007004600000004000500ffffffff10000700ffffffff20000500ffffffff");
         Assert.Equal(0, FileSyscalls.SetAttribute(directory, "d", "system.posix_acl_default", acl));
@@ -41,11 +44,13 @@ public sealed class VolumeArchiverTests : IDisposable
         Assert.Equal("y", FileSyscalls.GetAttribute(_scratch["b/d"], "user.overlay.opaque"));
         Assert.NotNull(FileSyscalls.GetAttribute(_scratch["b/d"], "system.posix_acl_default"));
         Assert.Null(FileSyscalls.GetAttribute(_scratch["b/d/file"], "system.posix_acl_access"));
-        await ShellAsync("tar -xpf tar -C gnu");
+        Assert.Null(_missed);
+        await ShellAsync("tar -xpf tar -C gnu --xattrs");
         foreach (var copy in (string[])["b", "gnu"])
         {
             Assert.Equal(await ShellAsync($"cd a; {Listing}"), await ShellAsync($"cd {copy}; {Listing}"));
             Assert.Equal(digest, DigestOf(copy));
+            Assert.Equal("1", FileSyscalls.GetAttribute(_scratch[$"{copy}/hard"], "user.b=c %3D%"));
             await ShellAsync($"cmp a/hard {copy}/hard; cmp -i 9999990000 -n 99999 a/sparse {copy}/sparse");
         }
 
@@ -66,6 +71,38 @@ public sealed class VolumeArchiverTests : IDisposable
             File.CreateSymbolicLink(_scratch["a/d"], _scratch["outside"]);
         });
         Assert.Equal(("", digest), (File.ReadAllText(_scratch["b/d/2"]), DigestOf("b")));
+    }
+
+    // The script runs while the copy reads "journal", after "cur" and before "new" and "old".
+    [Theory]
+    [InlineData("mv new/1 cur", "./cur/1 moved")]
+    [InlineData("mkdir cur/more; mv new/1 cur/more", "./cur/more/1 moved")]
+    [InlineData("mv old renamed", "./old vanished, ./renamed moved")]
+    [InlineData("truncate -s 9 journal", "./journal shrank")]
+    [InlineData("echo x | dd of=journal conv=notrunc", "./journal changed")]
+    [InlineData("echo x | dd of=journal conv=notrunc; echo more >>journal", "./journal changed")]
+    [InlineData("mv new/* cur; rm -r old", "./old vanished, ./cur/N moved, ./cur/N moved, and 2 more changed")]
+    [InlineData("echo more >>journal", null)]
+    [InlineData("mv cur/0 new; touch cur/added; echo 2 >next; mv next journal", null)]
+    public async Task A_copy_reports_what_it_has_missed(string script, string? expected)
+    {
+        await ShellAsync("mkdir -p a/cur a/new a/old; cd a; touch cur/0 new/1 new/2 new/3 new/4 old/1; "
+            + "seq 99999 >journal; touch -d 2000-01-01 journal");
+        var hasRun = false;
+        var digest = Copy(count =>
+        {
+            if (count == 0 || hasRun) return;
+            hasRun = true;
+
+            // Birth times come from a clock that advances in ticks, so wait for the next one.
+            const string Wait = "now=$(date +%s.%N); until touch tick; find tick -newermt @$now | grep .; do :; done";
+            using var shell = Process.Start("sh", ["-ec", $"exec >/dev/null 2>&1; cd $0; {Wait}; cd a; {script}",
+                _scratch.DirectoryPath]);
+            shell.WaitForExit();
+            Assert.Equal(0, shell.ExitCode);
+        });
+        Assert.Matches($"^{expected?.Replace("N", "[1-4]")}$", _missed ?? "");
+        Assert.Equal(digest, DigestOf("b"));
     }
 
     [Fact]
@@ -98,20 +135,21 @@ public sealed class VolumeArchiverTests : IDisposable
     }
 
     [Fact(Explicit = true)]
-    public void A_very_fragmented_file_keeps_all_its_holes()
+    public async Task A_very_fragmented_file_is_copied_without_reading_a_hole()
     {
         const long Extents = 16_500;
         Directory.CreateDirectory(_scratch["a"]);
         using (var file = File.OpenHandle(_scratch["a/disk"], FileMode.Create, FileAccess.Write))
         {
-            for (var i = 1L; i < Extents; i++) RandomAccess.Write(file, "x"u8, i * 8192);
+            for (var i = 1L; i < Extents; i++) RandomAccess.Write(file, "x"u8, i << 20);
             RandomAccess.Write(file, "x"u8, 1L << 39);
             RandomAccess.SetLength(file, 1L << 40);
         }
 
         var readBytes = 0L;
-        var digest = Copy(count => Assert.True((readBytes += count) < Extents * 8192), capacityBytes: Extents * 4096);
-        Assert.Equal(digest, DigestOf("b"));
+        var digest = Copy(count => Assert.True((readBytes += count) <= Extents * 4096), capacityBytes: Extents * 4096);
+        await ShellAsync("mkdir gnu; tar -xf tar -C gnu");
+        Assert.Equal((digest, digest), (DigestOf("b"), DigestOf("gnu")));
     }
 
     [Fact]
@@ -135,7 +173,10 @@ public sealed class VolumeArchiverTests : IDisposable
     {
         using var archive = File.Create(_scratch["tar"]);
         using var top = VolumeArchiver.OpenBelow(_scratch["a"], subPath);
-        var digest = VolumeArchiver.Write($"/proc/self/fd/{top.DangerousGetHandle()}", archive, onRead, _scratch["a"]);
+        var missed = new MissedFiles();
+        var path = $"/proc/self/fd/{top.DangerousGetHandle()}";
+        var digest = VolumeArchiver.Write(path, archive, onRead, _scratch["a"], missed);
+        _missed = missed.Summary;
         archive.Position = 0;
         using var writer = new LayerWriter(_scratch["b"]) { IsVolume = true, CapacityBytes = capacityBytes };
         writer.Write(new(archive));
