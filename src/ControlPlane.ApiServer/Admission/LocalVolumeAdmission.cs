@@ -6,19 +6,20 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Schedules;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Authorizes restores, guards a claim's switch to a copy, and marks new volumes for quotas.</summary>
+/// <summary>Authorizes restores and schedules, guards a claim's switch to a copy, and marks new volumes.</summary>
 internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPlugin
 {
     public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
     {
         ("controlplane.dev", "volumerestores") or ("", "persistentvolumes") => target.CreatesObject,
-        ("", "persistentvolumeclaims") =>
+        ("", "persistentvolumeclaims") or ("apps", "statefulsets") =>
             target.CreatesObject || target is { Operation: AdmissionOperation.Update, Subresource: null },
         _ => false,
     };
@@ -35,10 +36,13 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
     public override void Validate(AdmissionRequest request)
     {
         if (request.Resource.Plural == "volumerestores") AuthorizeRestore(request, request.Object.Object("spec"));
-        if (request.Resource.Plural != "persistentvolumeclaims") return;
-        if (ScheduleOf(request.Object) is [_, ..] schedule && schedule != ScheduleOf(request.OldObject)
-            && !CronSchedule.TryParse(schedule, out _, out var error))
+        if (request.Resource.Plural is not ("persistentvolumeclaims" or "statefulsets")) return;
+        foreach (var schedule in SchedulesOf(request, request.Object).Except(SchedulesOf(request, request.OldObject)))
         {
+            // The leader creates the backups with its own permissions, and they displace older ones.
+            authorizer.Require(
+                request.Caller, AccessRequest.For("create", VolumeBackup.Resource, request.Namespace, null));
+            if (CronSchedule.TryParse(schedule, out _, out var error)) continue;
             throw ApiErrors.BadRequest($"{LocalVolumeAnnotations.BackupSchedule}: \"{Excerpt.Of(schedule, 100)}\": "
                 + $"{error}; use a cron expression such as \"0 3 * * *\" or \"@every 1h\"");
         }
@@ -65,7 +69,14 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
         request.Include(Replacement.Touching(copy));
     }
 
-    private static string ScheduleOf(JsonObject? claim) => AnnotationOf(claim, LocalVolumeAnnotations.BackupSchedule);
+    // Those of a claim, or of a StatefulSet's templates.
+    private static IEnumerable<string> SchedulesOf(AdmissionRequest request, JsonObject? document)
+    {
+        if (document is null) return [];
+        var claims = request.Resource.Group == "apps" ? document.Items("spec", "volumeClaimTemplates") : [document];
+        return claims.Select(claim => AnnotationOf(claim, LocalVolumeAnnotations.BackupSchedule))
+            .Where(schedule => schedule != "");
+    }
 
     private static string AnnotationOf(JsonObject? document, string key) =>
         document.Text("metadata", "annotations", key);

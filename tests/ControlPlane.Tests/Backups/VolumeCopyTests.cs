@@ -95,5 +95,48 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
             new(isDue, isFailing, isStale), ScheduleState.Of("@hourly", start, backups, start.AddMinutes(minute)));
     }
 
+    [Theory]
+    [InlineData("persistentvolumeclaims")]
+    [InlineData("statefulsets")]
+    public async Task A_schedule_needs_the_right_to_create_backups(string plural)
+    {
+        const string Claim = """
+            {"metadata": {"name": "guarded", "annotations": {"controlplane.dev/backup-schedule": "@daily"} },
+             "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"} } } }
+            """;
+        const string Set = $$"""
+            {"metadata": {"name": "guarded"}, "spec": {"selector": {"matchLabels": {"a": "b"} },
+             "template": {"metadata": {"labels": {"a": "b"} }, "spec": {"containers": [{"name": "c", "image": "i"}]} },
+             "volumeClaimTemplates": [{{Claim}}]} }
+            """;
+        var isSet = plural == "statefulsets";
+        await PostAsync(server.Admin, "/api/v1/namespaces", $$"""{"metadata": {"name": "{{plural}}"} }""");
+        var path = $"/{(isSet ? "apis/apps" : "api")}/v1/namespaces/{plural}/{plural}";
+        using var joe = server.Client(ServerFixture.NobodyToken);
+        await GrantAsync(plural);
+        Assert.Matches("cannot create resource .*volumebackups", await PostAsync(joe, path, isSet ? Set : Claim));
+        await GrantAsync("volumebackups");
+        Assert.Contains("creationTimestamp", await PostAsync(joe, path, isSet ? Set : Claim));
+
+        async Task GrantAsync(string resource)
+        {
+            var rbac = $"/apis/rbac.authorization.k8s.io/v1/namespaces/{plural}";
+            await PostAsync(server.Admin, $"{rbac}/roles", $$"""
+                {"metadata": {"name": "{{resource}}"},
+                 "rules": [{"apiGroups": ["*"], "resources": ["{{resource}}"], "verbs": ["create"]}]}
+                """);
+            await PostAsync(server.Admin, $"{rbac}/rolebindings", $$"""
+                {"metadata": {"name": "{{resource}}"}, "subjects": [{"kind": "User", "name": "joe"}],
+                 "roleRef": {"kind": "Role", "name": "{{resource}}"} }
+                """);
+        }
+
+        static async Task<string> PostAsync(HttpClient http, string path, string json)
+        {
+            using var response = await http.PostAsync(path, new StringContent(json, null, "application/json"), Stop);
+            return await response.Content.ReadAsStringAsync(Stop);
+        }
+    }
+
     private static JsonObject Parse(string json) => JsonNode.Parse(json)!.AsObject();
 }
