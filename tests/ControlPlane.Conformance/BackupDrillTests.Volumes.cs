@@ -15,7 +15,7 @@ public sealed partial class BackupDrillTests
     public async Task PostgreSQL_survives_killed_moves_and_the_loss_of_its_node()
     {
         File.WriteAllText(_scratch["db.yaml"], PostgresPod.Manifest("local"));
-        var (server, start) = await StartVolumeServerAsync("backups");
+        var (server, listen) = await StartVolumeServerAsync();
         await StartNodeAsync("worker-1");
         await RunAsync($"kubectl apply -f db.yaml; {Guide("Make a backup consistent")}");
         await RunAsync("kubectl rollout status statefulset db");
@@ -36,7 +36,7 @@ public sealed partial class BackupDrillTests
         server.KillHard();
         move.KillHard();
         await server.WaitForExitAsync(Timeout);
-        await Start(start).WaitForLineAsync("Ready: ", Timeout);
+        await StartServerAsync("s1", "s1", listen);
         await PrintsAsync(Directories, "worker-2/volumes");
         await PrintsAsync(Rows, "1000|500500");
         await RunAsync($"cmp filler worker-2/volumes/*/filler; {Guide("Drain a node")}; kubectl uncordon worker-1");
@@ -70,7 +70,7 @@ public sealed partial class BackupDrillTests
     [Trait("Part", "backups")]
     public async Task A_volume_backup_of_10_GB_takes_no_more_memory_than_one_of_1_GB()
     {
-        var server = await StartWithClaimAsync("backups");
+        var server = await StartWithClaimAsync();
         var agent = (await RunAsync($"pgrep -P $(pgrep -P {_nodes["worker-1"].Id}) controlplane")).Trim();
         var peaks = new List<long[]>();
         foreach (var gigabytes in (int[])[1, 10])
@@ -91,23 +91,7 @@ public sealed partial class BackupDrillTests
         Assert.All(peaks[0].Zip(peaks[1]), pair => Assert.InRange(pair.Second, 0, pair.First * 1.1));
     }
 
-    [SlowFact(budgetSeconds: 400)]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "backups")]
-    public async Task A_volume_is_restored_from_S3_by_an_agent_without_credentials()
-    {
-        Assert.SkipWhen(Environment.GetEnvironmentVariable("BACKUP_DRILL_ISOLATED") is null, "run .ci/long backups");
-        await StartS3Async();
-        await StartWithClaimAsync("s3://backups/drill");
-        await RunAsync("head -c 20M /dev/urandom | tee $(echo worker-1/volumes/*)/file >file; "
-            + "kubectl annotate namespace default controlplane.dev/volume-backup-retention=1; "
-            + "for name in a b; do controlplane volume backup notes --name $name; done");
-        await PrintsAsync("kubectl get volumebackups -o jsonpath={.items[*].metadata.name}", "b");
-        await RunAsync("controlplane volume restore second --backup b; cmp file worker-1/volumes/copy-*/file");
-    }
-
-    private static string Guide(string heading) => Regex.Matches(Repository.Read("docs/guides/volume-backups.md"),
-        $"(?ms)^## {heading}$.*?^```sh\n(.*?)\n```").Single().Groups[1].Value.Replace("/mnt/", "");
+    private static string Guide(string heading) => Manual(heading, "docs/guides/volume-backups.md");
 
     private static string Metric(string name) =>
         $"kubectl get --raw /metrics | awk '/^controlplane_volume_backup_{name}.*data-db-0/ {{ print $2 }}'";
@@ -159,6 +143,8 @@ public sealed partial class BackupDrillTests
         await RunAsync("kubectl exec db-0 -- touch /tmp/data/go");
         await next.WaitForLineAsync("copied ", Timeout);
 
+        await CheckIncompleteBackupAsync();
+
         // A recreated claim neither displaces nor hides the backup of its predecessor.
         await RunAsync("kubectl annotate namespace red controlplane.dev/volume-backup-retention=1; "
             + "kubectl delete pvc -n red a; controlplane volume restore -n red a; "
@@ -168,23 +154,53 @@ public sealed partial class BackupDrillTests
         await PrintsAsync($"kubectl get pv -o name; {Directories}", "");
     }
 
-    private async Task<(BinaryProcess Server, string Command)> StartVolumeServerAsync(string location)
+    private async Task CheckIncompleteBackupAsync()
+    {
+        Assert.Contains("claim default/scratch has no backup", await RunAsync("controlplane doctor || true"));
+        await RunAsync("controlplane volume backup scratch --name whole; "
+            + "ln -s worker-1/volumes/$(kubectl get pvc scratch -o jsonpath={.spec.volumeName}) volume; "
+            + "rm -r volume/*; head -c 100M /dev/zero >volume/busy");
+        var writer = Start("bash -c 'while :; do date +%N 1<>volume/busy; done'");
+        await FailsAsync("controlplane volume backup scratch --name torn", "incomplete: ./busy changed");
+        writer.KillHard();
+        await PrintsAsync("kubectl get events | grep -c 'VolumeBackupIncomplete.*torn.*busy changed'", "1");
+        await PrintsAsync("ls backups/volumes/*/scratch | grep -c 'age$'", "2");
+        Assert.Contains("the last complete one is",
+            await RunAsync("controlplane volume restore scratch --replace --latest 2>&1"));
+    }
+
+    private void RequireKubectl()
     {
         var tools = Environment.GetEnvironmentVariable("KUBE_BIN");
         Assert.SkipUnless(Environment.IsPrivilegedProcess && tools is not null, "needs root and KUBE_BIN");
         _environment["PATH"] = $"{tools}:{_environment["PATH"]}";
         _environment["KUBECONFIG"] = "s1/kubeconfig";
-        var lines = Guide("Set up the servers").Replace("-to backups", $"-to {location}").Split('\n');
-        await RunAsync(lines[0]);
-        var command = $"{lines[1]} --listen 127.0.0.1:{Scratch.FreePorts(1)[0]}";
-        var server = Start(command);
-        await server.WaitForLineAsync("Ready: ", Timeout);
-        return (server, command);
     }
 
-    private async Task<BinaryProcess> StartWithClaimAsync(string location)
+    // It gets the storage's credentials only from the setup.
+    private async Task<BinaryProcess> StartServerAsync(string name, string data, string flags)
     {
-        var (server, _) = await StartVolumeServerAsync(location);
+        var server = Start($"env -u AWS_SECRET_ACCESS_KEY controlplane server --name {name} --data {data} {flags}");
+        await server.WaitForLineAsync("Ready: ", Timeout);
+        return server;
+    }
+
+    private async Task<(BinaryProcess Server, string Listen)> StartVolumeServerAsync()
+    {
+        RequireKubectl();
+        var listen = $"--listen 127.0.0.1:{Scratch.FreePorts(1)[0]}";
+        var server = await StartServerAsync("s1", "s1", listen);
+        await RunAsync(Manual("Set up backups"));
+        return (server, listen);
+    }
+
+    // Uses the flags instead of the setup.
+    private async Task<BinaryProcess> StartWithClaimAsync()
+    {
+        RequireKubectl();
+        await RunAsync("controlplane backup keygen volumes.key");
+        var server = await StartServerAsync(
+            "s1", "s1", "--listen 127.0.0.1:0 --volume-backup-to backups --volume-backup-key-file volumes.key");
         await StartNodeAsync("worker-1");
         File.WriteAllText(_scratch["claim.yaml"], Repository.Read("manifests/examples/persistentvolumeclaim.yaml"));
         await RunAsync("kubectl apply -f claim.yaml");
@@ -196,7 +212,7 @@ public sealed partial class BackupDrillTests
     private async Task StartNodeAsync(string name)
     {
         _nodes[name] = Start("unshare --pid --ipc --fork --mount-proc --kill-child env -u AWS_SECRET_ACCESS_KEY bash -c"
-            + $" 'controlplane agent --kubeconfig s1/kubeconfig --name {name} --data {name} --runtime process; exit'");
+            + $" 'controlplane agent --kubeconfig $KUBECONFIG --name {name} --data {name} --runtime process; exit'");
         await RunAsync($"kubectl wait node {name} --for create --timeout 1m; "
             + $"kubectl wait node {name} --for condition=Ready --timeout 1m");
     }

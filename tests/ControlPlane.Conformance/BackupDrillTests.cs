@@ -37,14 +37,22 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
     public async Task The_commands_of_the_guide_back_up_and_restore_a_server()
     {
         Assert.SkipWhen(TestImage.FindBinary("age") is null, "age is not installed");
-        var page = Repository.Read("docs/operations/backup.md").Replace("/mnt/", "");
-        var blocks = Regex.Matches(page, "(?ms)^```sh\n(.*?)\n```").Select(block => block.Groups[1].Value).ToList();
-        await RunAsync(blocks[0]);
-        var server = Start($"{blocks[1]} --listen 127.0.0.1:0");
+        var setup = Manual("Set up backups").Split('\n');
+        await RunAsync($"{setup[0]}; controlplane backup keygen volumes.key");
+        var server = Start($"{Manual("Use server flags instead")} --listen 127.0.0.1:0");
         await server.WaitForLineAsync("Ready: ", Timeout);
         await server.WaitForLineAsync("wrote backup", Timeout);
         _environment["KUBECONFIG"] = "s1/kubeconfig";
-        var printed = await RunAsync(string.Join('\n', blocks[2..]));
+        await FailsAsync("controlplane backup now", "backups are not set up");
+        await FailsAsync(setup[1], "give its value as --volume-key-file");
+        await FailsAsync($"{setup[1]} --volume-key-file backup.key", "must not be on a server");
+        await FailsAsync($"{setup[1].Replace("backups", "backup.pub/backups")} --volume-key-file volumes.key",
+            "cannot write a backup");
+        await RunAsync($"{setup[1]} --retention 1; controlplane backup setup --rotate-volume-key");
+        var printed = await RunAsync(string.Join('\n',
+            Manual("Check backups"), Manual("Restore a backup"), Manual("Open a backup")));
+        await PrintsAsync("ls backups | wc -l; grep -cxFf volumes.key opened/pki/volume-backup.keys", "1\n1");
+        await RunAsync("controlplane backup disable");
         Assert.Contains("intervalSeconds: \"43200\"", printed);
         Assert.Contains("restored to n1/store", printed);
         await RunAsync("cmp s1/pki/ca.key n1/pki/ca.key; cmp s1/pki/encryption.keys n1/pki/encryption.keys");
@@ -85,7 +93,8 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
 
         // Wait for a backup that started after all of that, and for the retention to act.
         var seen = (await ListAsync()).ToHashSet();
-        await Eventually.BecomesAsync(ListAsync, backups => backups.Length == 2 && !seen.Overlaps(backups), Timeout);
+        await Eventually.BecomesAsync(
+            () => ListAsync(), backups => backups.Length == 2 && !seen.Overlaps(backups), Timeout);
         foreach (var process in servers.Append(agent)) process.KillHard();
         foreach (var process in servers.Append(agent)) await process.WaitForExitAsync(Timeout);
         await RunAsync("rm -r seed old*; for n in 1 2 3; do ip address delete 198.18.1.$n/32 dev lo; done");
@@ -102,6 +111,10 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         await RunAsync("controlplane delete pods a b");
         await Eventually.BecomesAsync(() => RunAsync("ls agent/pods"), left => left == "", Timeout);
     }
+
+    private static string Manual(string heading, string page = "docs/operations/backup.md") => Regex.Match(
+        Repository.Read(page), $"(?ms)^##+ {heading}$.*?^```sh\n(.*?)\n```").Groups[1].Value.Replace("/mnt/", "")
+        is [_, ..] block ? block : throw new ArgumentException($"{page} has no commands under {heading}");
 
     private static string MembersOf(string prefix, int subnet) =>
         string.Join(',', Enumerable.Range(1, 3).Select(number => $"{prefix}{number}=198.18.{subnet}.{number}:7000"));
@@ -134,8 +147,11 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         _environment["AWS_SESSION_TOKEN"] = "";
     }
 
-    private async Task<string[]> ListAsync() =>
-        [.. (await RunAsync("controlplane backup list s3://backups/drill")).Split().Where(word => word.Contains(':'))];
+    private async Task<string[]> ListAsync(string location = "s3://backups/drill", string key = "backup.key")
+    {
+        var table = await RunAsync($"controlplane backup list {location} --identity {key}");
+        return [.. table.Split().Where(word => word.Contains(':'))];
+    }
 
     private async Task RunPodAsync(string name)
     {

@@ -61,6 +61,9 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
 
     public IReadOnlyList<MemberStatus> Members => _elector.Members;
 
+    /// <summary>The ID of the etcd cluster.</summary>
+    public ulong ClusterId => _feed.ClusterId;
+
     /// <summary>
     /// Completes when the mirror is loaded. While etcd is unavailable, logs a warning and keeps waiting.
     /// </summary>

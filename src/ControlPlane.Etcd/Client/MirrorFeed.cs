@@ -22,6 +22,9 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
     /// <summary>Completes when the initial list is loaded.</summary>
     public Task Loaded => _loaded.Task;
 
+    /// <summary>The ID of the etcd cluster, once <see cref="Loaded"/> has completed.</summary>
+    public ulong ClusterId => _clusterId;
+
     /// <summary>True while a watch is open.</summary>
     public bool IsWatching => _watch is not null;
 

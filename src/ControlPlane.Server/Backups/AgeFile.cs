@@ -39,9 +39,7 @@ internal static class AgeFile
         try
         {
             var lines = await ReadHeaderAsync(input, cancellationToken);
-            var fileKey = lines.Zip(lines.Skip(1))
-                .SelectMany(stanza => identities.Select(identity => Unwrap(stanza.First, stanza.Second, identity)))
-                .FirstOrDefault(key => key is not null)
+            var fileKey = FileKeyOf(lines, identities)
                 ?? throw new InvalidDataException($"it is encrypted to another key; check {keyFlag}");
             var mac = MacOf($"{string.Join('\n', lines[..^1])}\n---", fileKey);
             if (!CryptographicOperations.FixedTimeEquals(mac, Decode(lines[^1][4..]))) throw new FormatException();
@@ -61,6 +59,26 @@ internal static class AgeFile
             throw new InvalidDataException("it is corrupt or incomplete; use another copy or backup", corrupt);
         }
     }
+
+    /// <summary>Reads only the header. Returns false if it is for other keys, or is corrupt.</summary>
+    public static async Task<bool> IsForAsync(
+        Stream input, IReadOnlyList<byte[]> identities, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return FileKeyOf(await ReadHeaderAsync(input, cancellationToken), identities) is not null;
+        }
+        catch (Exception corrupt)
+            when (corrupt is CryptographicException or FormatException or EndOfStreamException or InvalidDataException)
+        {
+            return false;
+        }
+    }
+
+    private static byte[]? FileKeyOf(List<string> header, IReadOnlyList<byte[]> identities) =>
+        header.Zip(header.Skip(1))
+            .SelectMany(stanza => identities.Select(identity => Unwrap(stanza.First, stanza.Second, identity)))
+            .FirstOrDefault(key => key is not null);
 
     // A chunk's nonce is its index and whether it is the last, so this reads one byte ahead.
     private static async Task TransformAsync(Stream input, int chunkBytes, Stream output,

@@ -40,11 +40,18 @@ internal static class AgeKeys
     /// <summary>Returns null unless the string is <c>AGE-SECRET-KEY-1…</c> with a valid checksum.</summary>
     public static byte[]? ParsePrivate(string text) => Parse(PrivatePrefix, text);
 
+    public static string FormatPrivateLines(IEnumerable<byte[]> keys) =>
+        string.Concat(keys.Select(key => $"{FormatPrivate(key)}\n").Distinct());
+
+    /// <summary>Skips lines that are not private keys.</summary>
+    public static List<byte[]> ParsePrivateLines(IEnumerable<string> lines) =>
+        [.. lines.Select(line => ParsePrivate(line.Trim())).OfType<byte[]>()];
+
     /// <summary>Returns the private keys in the file that a flag names.</summary>
     public static List<byte[]> ReadFile(string flag, string path)
     {
         if (!File.Exists(path)) throw new UsageException($"{flag}: no such file; specify the private key's file");
-        var keys = File.ReadLines(path).Select(line => AgeKeys.ParsePrivate(line.Trim())).OfType<byte[]>().ToList();
+        var keys = ParsePrivateLines(File.ReadLines(path));
         return keys.Count > 0 ? keys : throw new UsageException(
             $"{flag}: {path} has no valid AGE-SECRET-KEY-1… line; specify the file from `backup keygen`");
     }

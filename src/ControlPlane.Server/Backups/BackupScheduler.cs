@@ -3,10 +3,11 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Replica;
+using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Backups;
@@ -15,8 +16,8 @@ namespace ControlPlane.Server.Backups;
 /// Takes backups during one term of a leader. The outcome is recorded in a ConfigMap, for monitoring and so that the
 /// next leader continues the schedule.
 /// </summary>
-internal sealed class BackupScheduler(BackupSettings settings, BackupSources sources, Guid cluster,
-    IResourceClient client, TimeProvider time, ILogger logger) : IController
+internal sealed class BackupScheduler(BackupConfiguration configuration, BackupSources sources,
+    BackupOwnerRecord owners, IResourceClient client, TimeProvider time, ILogger logger) : IController
 {
     public static readonly ResourceKey StatusKey = new(ConfigMap.Resource, "kube-system", "controlplane-backup");
     public static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(5);
@@ -24,15 +25,16 @@ internal sealed class BackupScheduler(BackupSettings settings, BackupSources sou
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
     // Also held here, because a full store rejects the status, and that must neither stop nor repeat backups.
-    private JsonObject? _status;
+    private JsonObject _status = [];
     private bool _isRecorded;
     private DateTimeOffset? _failedAt;
 
-    public string Name => "backups";
+    // What follows from one version of the setup.
+    private string? _version;
+    private BackupSettings? _settings;
+    private string _target = "";
 
-    // A change of any of these makes the last backup irrelevant.
-    private string Target => field ??= $"cluster {cluster} to {settings.Location} for "
-        + string.Join(',', settings.Recipients.Select(AgeKeys.FormatPublic));
+    public string Name => "backups";
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -46,71 +48,127 @@ internal sealed class BackupScheduler(BackupSettings settings, BackupSources sou
     /// <summary>Takes a backup if one is due.</summary>
     public async Task CheckAsync(CancellationToken stop)
     {
-        if ((_status ??= await ReadStatusAsync(stop)) is not { } status) return;
-        await RecordAsync(status, stop);
-        var now = time.GetUtcNow();
-        if (!IsDue(status, now)) return;
-        string? error;
         try
         {
-            (var name, error) = await new BackupWriter(settings, sources, time, logger).WriteAsync(cluster, stop);
-            status["lastSuccessTime"] = Timestamps.Format(time.GetUtcNow());
-            status["lastName"] = name;
-            status["lastTarget"] = Target;
+            var setup = configuration.Setup;
+            if (setup.Version != _version) await LoadAsync(setup, stop);
+        }
+        catch (Exception failure) when (failure is ApiException or StoreUnavailableException)
+        {
+            logger.LogDebug("cannot read the backup status yet: {Reason}", failure.Message);
+            return;
+        }
+
+        await RecordAsync(stop);
+        if (_settings is not { } settings || !IsDue(settings, time.GetUtcNow())) return;
+        SetOutcome(await BackUpAsync(settings, stop), settings.Version);
+        await RecordAsync(stop);
+    }
+
+    private async Task LoadAsync(BackupSetup setup, CancellationToken stop)
+    {
+        var stored = await client.FindAsync(StatusKey, stop);
+        _status = stored?.ToDocument().Object("data") ?? [];
+        _isRecorded = true;
+        _failedAt = null;
+        _settings = null;
+        try
+        {
+            _settings = configuration.ClusterOf(setup);
+            if (_settings is not null) await PrepareAsync(_settings, setup, stop);
+            else if (stored is not null) await ReportNoSettingsAsync(setup, stop);
+        }
+        catch (UsageException invalid)
+        {
+            SetOutcome($"the Secret {BackupSetup.Key.Name} is invalid: {invalid.Message}", setup.Version);
+        }
+
+        _version = setup.Version;
+    }
+
+    private async Task PrepareAsync(BackupSettings settings, BackupSetup setup, CancellationToken stop)
+    {
+        if (setup.IsEnabled && configuration.HasFlags)
+        {
+            logger.LogWarning("`controlplane backup setup` overrides this server's backup flags; remove them");
+        }
+
+        // A change of any of these makes the last backup irrelevant.
+        var owner = await owners.GetAsync(client, stop);
+        var recipients = string.Join(',', settings.Recipients.Select(AgeKeys.FormatPublic));
+        var volumeKeys = string.Join(',', settings.VolumeKeys.Select(AgeKeys.PublicOf).Select(AgeKeys.FormatPublic));
+        _target = $"owner {owner.Id} to {settings.Location} for {recipients} {settings.Version} {volumeKeys}".TrimEnd();
+        _isRecorded = false;
+    }
+
+    private async Task ReportNoSettingsAsync(BackupSetup setup, CancellationToken stop)
+    {
+        if (setup[BackupSetup.VolumeKeys] is not null)
+        {
+            // `backup disable` was run, so monitoring must not report backups as overdue.
+            await client.DeleteIfExistsAsync(StatusKey, stop);
+            return;
+        }
+
+        // The next leader that has settings then starts a backup at once.
+        _status.Remove("lastTarget");
+        SetOutcome("the leader has no --backup-to, so backups have stopped; run `controlplane backup setup`, which "
+            + $"applies to every server, or delete the ConfigMap {StatusKey.Name} to leave them off", version: "");
+    }
+
+    // Returns an error or null.
+    private async Task<string?> BackUpAsync(BackupSettings settings, CancellationToken stop)
+    {
+        try
+        {
+            var owner = await owners.GetAsync(client, stop);
+            var (name, problem) = await new BackupWriter(settings, sources, time, logger).WriteAsync(owner.Id, stop);
+            _status["lastSuccessTime"] = Timestamps.Format(time.GetUtcNow());
+            _status["lastName"] = name;
+            _status["lastTarget"] = _target;
             _failedAt = null;
+            return problem;
         }
         catch (Exception failure)
         {
             // Whatever the storage throws must not stop the server.
             stop.ThrowIfCancellationRequested();
-            error = $"cannot write a backup to {settings.Location}: {failure.Message}";
             _failedAt = time.GetUtcNow();
+            return $"cannot write a backup to {settings.Location}: {failure.Message}";
         }
+    }
 
-        if (error is null) status.Remove("lastError");
-        else
-        {
-            logger.LogError("{Error}", error);
-            status["lastError"] = Excerpt.Of(error, 1000);
-        }
-
+    private void SetOutcome(string? error, string version)
+    {
         _isRecorded = false;
-        await RecordAsync(status, stop);
+        if (version != "") _status["lastSetup"] = version;
+        if (error is null)
+        {
+            _status.Remove("lastError");
+            return;
+        }
+
+        logger.LogError("{Error}", error);
+        _status["lastError"] = Excerpt.Of(error, 1000);
     }
 
     // A last time in the future comes from a wrong clock, and must not suspend backups.
-    private bool IsDue(JsonObject status, DateTimeOffset now) => _failedAt is { } failed
+    private bool IsDue(BackupSettings settings, DateTimeOffset now) => _failedAt is { } failed
         ? (now - failed).Duration() >= RetryInterval || now >= settings.NextAfter(failed)
-        : status.Text("lastTarget") != Target || !status.TryGetTime(out var last, "lastSuccessTime")
+        : _status.Text("lastTarget") != _target || !_status.TryGetTime(out var last, "lastSuccessTime")
             || last > now + RetryInterval || now >= settings.NextAfter(last);
 
-    private async Task<JsonObject?> ReadStatusAsync(CancellationToken stop)
-    {
-        try
-        {
-            return (await client.GetAsync(StatusKey, stop)).ToDocument().ObjectOrNew("data");
-        }
-        catch (Exception failure) when (failure is ApiException or StoreUnavailableException)
-        {
-            return failure is ApiException { IsNotFound: true } ? [] : null;
-        }
-    }
-
-    private async Task RecordAsync(JsonObject status, CancellationToken stop)
+    private async Task RecordAsync(CancellationToken stop)
     {
         if (_isRecorded) return;
-        status["intervalSeconds"] = $"{(long)settings.LongestInterval(time.GetUtcNow()).TotalSeconds}";
-        var document = new JsonObject
+        if (_settings?.LongestInterval(time.GetUtcNow()) is { } interval)
         {
-            ["apiVersion"] = "v1",
-            ["kind"] = "ConfigMap",
-            ["metadata"] = new JsonObject { ["name"] = StatusKey.Name },
-            ["data"] = status.DeepClone(),
-        };
+            _status["intervalSeconds"] = $"{(long)interval.TotalSeconds}";
+        }
+
         try
         {
-            var query = new WriteQuery(StatusKey.Name) { Force = true };
-            await client.PatchAsync(StatusKey, null, PatchKind.Apply, JsonBytes.Of(document), query, stop);
+            await BackupOwnerRecord.ApplyAsync(client, StatusKey, _status, stop);
             _isRecorded = true;
         }
         catch (Exception failure) when (failure is ApiException or StoreUnavailableException)

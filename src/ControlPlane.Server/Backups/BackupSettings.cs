@@ -4,14 +4,23 @@ using ControlPlane.Tooling.Messages;
 namespace ControlPlane.Server.Backups;
 
 /// <summary>The settings of scheduled backups.</summary>
-/// <param name="Location">See <see cref="IBackupStorage.Open"/>.</param>
 /// <param name="Recipients">Public keys.</param>
 /// <param name="Schedule">In UTC.</param>
 internal sealed record BackupSettings(
-    string Location, IReadOnlyList<byte[]> Recipients, CronSchedule Schedule, int RetainedCount)
+    BackupLocation Location, IReadOnlyList<byte[]> Recipients, CronSchedule Schedule, Retention Retention)
 {
+    public const string DefaultSchedule = "0 */12 * * *";
+
+    /// <summary>The <see cref="BackupSetup.Version"/> that they come from. Empty for flags.</summary>
+    public string Version { get; init; } = "";
+
+    /// <summary>The keys of <see cref="VolumeBackupSettings.KeyFlag"/>, which the snapshot does not have.</summary>
+    public IReadOnlyList<byte[]> VolumeKeys { get; init; } = [];
+
+    /// <param name="flagPrefix">What precedes "recipient" and "schedule" in the flags that errors name.</param>
     /// <exception cref="UsageException">A flag is missing or invalid.</exception>
-    public static BackupSettings Of(string? location, string? recipients, string schedule, int retainedCount)
+    public static BackupSettings Of(BackupLocation? location, string? recipients, string schedule,
+        Retention retention, string flagPrefix = "--backup-")
     {
         if (location is null || recipients is null)
         {
@@ -21,17 +30,25 @@ internal sealed record BackupSettings(
 
         // The value is not echoed, in case it is the private key.
         var keys = recipients.Split(',', StringSplitOptions.TrimEntries).Select((text, index) =>
-            AgeKeys.ParsePublic(text) ?? throw new UsageException($"--backup-recipient: entry {index + 1} is not a "
+            AgeKeys.ParsePublic(text) ?? throw new UsageException($"{flagPrefix}recipient: entry {index + 1} is not a "
                 + "public key, or has a typo; use the age1… that `controlplane backup keygen` prints"));
         if (!CronSchedule.TryParse(schedule, out var cron, out var error)
             || cron.Next(TimeProvider.System.GetUtcNow(), TimeZoneInfo.Utc) is null)
         {
-            throw new UsageException($"--backup-schedule: \"{schedule}\": {error ?? "it is never due"}; "
+            throw new UsageException($"{flagPrefix}schedule: \"{schedule}\": {error ?? "it is never due"}; "
                 + "use a cron expression such as \"0 3 * * *\" or \"@every 1h\"");
         }
 
-        var isLocal = S3Location.Parse(location, Environment.GetEnvironmentVariable) is null;
-        return new(isLocal ? Path.GetFullPath(location) : location, [.. keys], cron, retainedCount);
+        return new(location, [.. keys], cron, retention);
+    }
+
+    /// <summary>Keeps the private keys of these backups away from the servers.</summary>
+    /// <exception cref="UsageException">One of the keys is that of a recipient.</exception>
+    public void RejectOwnKeys(string flag, IEnumerable<byte[]> volumeKeys)
+    {
+        if (!volumeKeys.Select(AgeKeys.PublicOf).Any(key => Recipients.Any(own => own.SequenceEqual(key)))) return;
+        throw new UsageException($"{flag}: a key of volume backups also opens the cluster's backups, so it must not "
+            + "be on a server; `controlplane backup keygen FILE` creates another key");
     }
 
     public DateTimeOffset NextAfter(DateTimeOffset time) =>

@@ -1,4 +1,4 @@
-using System.Globalization;
+using System.Text;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
@@ -8,19 +8,17 @@ namespace ControlPlane.Server.Backups;
 /// <summary>Writes one encrypted backup to the storage, and deletes those beyond the retention.</summary>
 internal sealed class BackupWriter(BackupSettings settings, BackupSources sources, TimeProvider time, ILogger logger)
 {
-    public const string Prefix = "controlplane-", Extension = ".tar.gz.age";
-
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
 
-    /// <param name="cluster">Part of the name. Retention spares other clusters, and this one before a restore.</param>
+    /// <param name="owner">Part of the name. Only backups with this owner are deleted.</param>
     /// <returns>The backup's name, and any problem that did not prevent it.</returns>
-    public async Task<(string Name, string? Problem)> WriteAsync(Guid cluster, CancellationToken stop)
+    public async Task<(string Name, string? Problem)> WriteAsync(string owner, CancellationToken stop)
     {
-        var suffix = $"-{cluster.ToString()[..8]}{Extension}";
-        var name = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{time.GetUtcNow():yyyyMMddTHHmmssZ}{suffix}");
+        var newest = BackupName.OfCluster(time.GetUtcNow(), owner);
+        var name = newest.Text;
         var sizeBytes = 0L;
         var missingCount = 0;
-        using var storage = IBackupStorage.Open(settings.Location);
+        using var storage = settings.Location.Open();
         void Log(string what) =>
             logger.LogInformation("{What} backup {Name}: {Size}", what, name, ByteSize.Format(sizeBytes));
         await using (time.CreateTimer(_ => Log("still writing"), null, ProgressInterval, ProgressInterval))
@@ -38,11 +36,9 @@ internal sealed class BackupWriter(BackupSettings settings, BackupSources source
 
         try
         {
-            // The new backup is exempt, because a wrong clock may have given others later names.
-            var expired = (await storage.ListAsync(stop)).Select(file => file.Name)
-                .Where(other => other != name && other.StartsWith(Prefix) && other.EndsWith(suffix))
-                .OrderDescending(StringComparer.Ordinal).Skip(settings.RetainedCount - 1);
-            foreach (var old in expired) await storage.DeleteAsync(old, stop);
+            var own = (await storage.ListAsync(stop)).Select(file => BackupName.Parse(file.Name)).OfType<BackupName>()
+                .Where(other => other.Owner == owner);
+            foreach (var old in settings.Retention.Expired(own, newest)) await storage.DeleteAsync(old.Text, stop);
             return (name, null);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
@@ -51,7 +47,16 @@ internal sealed class BackupWriter(BackupSettings settings, BackupSources source
         }
 
         Task EncryptAsync(Stream output) => StreamPipe.RunAsync(
-            async plain => missingCount = await BackupArchive.WriteAsync(sources, plain, stop),
+            async plain => missingCount = await BackupArchive.WriteAsync(
+                sources with { ReadKeys = ReadKeys }, plain, stop),
             plain => AgeFile.EncryptAsync(plain, output, settings.Recipients, stop));
+    }
+
+    private Dictionary<string, byte[]> ReadKeys()
+    {
+        var files = sources.ReadKeys().ToDictionary();
+        if (settings.VolumeKeys.Count == 0) return files;
+        files["volume-backup.keys"] = Encoding.ASCII.GetBytes(AgeKeys.FormatPrivateLines(settings.VolumeKeys));
+        return files;
     }
 }

@@ -1,5 +1,3 @@
-using ControlPlane.Tooling.Messages;
-
 namespace ControlPlane.Server.Backups;
 
 /// <summary>A directory or S3 prefix that holds backups. Members throw <see cref="IOException"/>.</summary>
@@ -14,11 +12,4 @@ internal interface IBackupStorage : IDisposable
     Task<List<(string Name, long SizeBytes)>> ListAsync(CancellationToken cancellationToken);
 
     Task DeleteAsync(string name, CancellationToken cancellationToken);
-
-    /// <param name="location">A directory, or <c>s3://BUCKET/PREFIX</c>.</param>
-    /// <exception cref="UsageException">The location or the S3 environment is invalid.</exception>
-    static IBackupStorage Open(string location) =>
-        S3Location.Parse(location, Environment.GetEnvironmentVariable) is { } s3
-            ? new S3Storage(s3)
-            : new DirectoryStorage(location);
 }

@@ -7,6 +7,13 @@ namespace ControlPlane.Server.Backups;
 internal sealed record S3Location(
     string Bucket, string Prefix, Uri Endpoint, string Region, string AccessKey, string SecretKey, string? SessionToken)
 {
+    /// <summary>The variables that <see cref="Parse"/> reads.</summary>
+    public static readonly string[] Variables =
+    [
+        "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION",
+        "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3",
+    ];
+
     /// <summary>Returns null for a local path.</summary>
     /// <exception cref="UsageException">The location is invalid, or a variable is missing or invalid.</exception>
     public static S3Location? Parse(string location, Func<string, string?> environment)

@@ -4,31 +4,32 @@ namespace ControlPlane.Server.Backups;
 
 /// <summary>The storage and keys of volume backups.</summary>
 /// <param name="Keys">Private keys. The first encrypts.</param>
-internal sealed record VolumeBackupSettings(string Location, IReadOnlyList<byte[]> Keys, int RetainedCount)
+internal sealed record VolumeBackupSettings(BackupLocation Location, IReadOnlyList<byte[]> Keys, Retention Retention)
 {
     public const string KeyFlag = "--volume-backup-key-file";
 
+    /// <summary>The public keys of the cluster's backups.</summary>
+    public IReadOnlyList<byte[]> ClusterRecipients { get; init; } = [];
+
+    /// <summary>The operator's key opens a file too, even if no cluster backup has the volumes' key yet.</summary>
+    public IReadOnlyList<byte[]> Recipients => [AgeKeys.PublicOf(Keys[0]), .. ClusterRecipients];
+
     /// <exception cref="UsageException">A flag is missing or invalid.</exception>
-    public static VolumeBackupSettings? Of(string? location, string? keyFile, int retained, BackupSettings? cluster)
+    public static VolumeBackupSettings? Of(
+        string? location, string? keyFile, Retention retention, BackupSettings? cluster)
     {
         if (location is null && keyFile is null) return null;
-        const string Remedy = "`controlplane backup keygen FILE` creates a key";
         if (location is null || keyFile is null)
         {
-            throw new UsageException($"--volume-backup-to and --volume-backup-key-file need each other; {Remedy}");
+            throw new UsageException(
+                $"--volume-backup-to and {KeyFlag} need each other; `controlplane backup keygen FILE` creates a key");
         }
 
         var keys = AgeKeys.ReadFile(KeyFlag, keyFile);
-        if (keys.Exists(key => cluster?.Recipients.Any(other => other.SequenceEqual(AgeKeys.PublicOf(key))) == true))
-        {
-            throw new UsageException($"--volume-backup-key-file: {keyFile} also opens the cluster's backups, so it "
-                + $"must not be on a server; {Remedy}");
-        }
-
-        var isLocal = S3Location.Parse(location, Environment.GetEnvironmentVariable) is null;
-        return new((isLocal ? Path.GetFullPath(location) : location).TrimEnd('/'), keys, retained);
+        cluster?.RejectOwnKeys(KeyFlag, keys);
+        return new(new BackupLocation(location), keys, retention) { ClusterRecipients = cluster?.Recipients ?? [] };
     }
 
     /// <summary>Opens the directory of a file, whose path is relative to the location.</summary>
-    public IBackupStorage StorageOf(string file) => IBackupStorage.Open($"{Location}/{Path.GetDirectoryName(file)}");
+    public IBackupStorage StorageOf(string file) => Location.Open(Path.GetDirectoryName(file)!);
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Replica;
+using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Server.Configuration;
 
@@ -95,27 +96,28 @@ internal static class ServerFlags
 
     public static readonly Setting<string> BackupTo = Table.Text(
         "backup-to", "DIR|s3://BUCKET/PREFIX",
-        "Where the leader writes encrypted backups (default: none). S3 uses the AWS_* environment variables.");
+        "Where the leader writes encrypted backups, unless `backup setup` was run. S3 uses the AWS_* variables.");
 
     public static readonly Setting<string> BackupRecipient = Table.Text(
         "backup-recipient", "age1…,…", "Public keys to encrypt backups to, from `controlplane backup keygen`.");
 
     public static readonly Setting<string> BackupSchedule = Table.Text(
-        "backup-schedule", "CRON", "When to back up, in UTC.", byDefault: "0 */12 * * *");
+        "backup-schedule", "CRON", "When to back up, in UTC.", byDefault: BackupSettings.DefaultSchedule);
 
     public static readonly Setting<int> BackupRetention = Table.Number(
-        "backup-retention", "N", "Number of backups to keep.", min: 1, byDefault: "14");
+        "backup-retention", "N", "Number of backups to keep (default: 14, and hourly, daily and weekly ones).", min: 1);
 
     public static readonly Setting<string> VolumeBackupTo = Table.Text(
-        "volume-backup-to", "DIR|s3://BUCKET/PREFIX", "Where the leader writes backups of volumes (default: none).");
+        "volume-backup-to", "DIR|s3://BUCKET/PREFIX",
+        "Where the leader writes backups of volumes, unless `backup setup` was run.");
 
     public static readonly Setting<string> VolumeBackupKeyFile = Table.Text(
         "volume-backup-key-file", "FILE",
         "Private keys of volume backups, from `controlplane backup keygen`. The first encrypts, and all decrypt.");
 
     public static readonly Setting<int> VolumeBackupRetention = Table.Number(
-        "volume-backup-retention", "N", "Number of backups to keep of each claim, unless its namespace sets another.",
-        min: 1, byDefault: "7");
+        "volume-backup-retention", "N",
+        "Number of backups to keep of each claim (default: 7, and hourly, daily and weekly ones).", min: 1);
 
     public static readonly Setting<long> Quota = Table.Bytes(
         "quota",

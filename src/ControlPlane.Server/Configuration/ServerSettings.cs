@@ -26,7 +26,7 @@ internal sealed class ServerSettings : Settings
         Oidc = ServerFlags.Oidc.Read(given);
         Backups = ReadBackups();
         VolumeBackups = VolumeBackupSettings.Of(Find(ServerFlags.VolumeBackupTo), Find(ServerFlags.VolumeBackupKeyFile),
-            Get(ServerFlags.VolumeBackupRetention), Backups);
+            RetentionOf(ServerFlags.VolumeBackupRetention) ?? Retention.OfVolumes, Backups);
         Ranges = ReadRanges();
         NodeLoss = new()
         {
@@ -56,10 +56,10 @@ internal sealed class ServerSettings : Settings
 
     public OidcOptions? Oidc { get; }
 
-    /// <summary>Null disables scheduled backups.</summary>
+    /// <summary>The flags of cluster backups, or null. See <see cref="BackupConfiguration"/>.</summary>
     public BackupSettings? Backups { get; }
 
-    /// <summary>Null if volumes cannot be backed up.</summary>
+    /// <summary>The flags of volume backups, or null.</summary>
     public VolumeBackupSettings? VolumeBackups { get; }
 
     /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
@@ -70,11 +70,16 @@ internal sealed class ServerSettings : Settings
     /// <summary>See <see cref="ApiServerOptions.Audit"/>.</summary>
     public AuditLog? Audit { get; init; }
 
-    private BackupSettings? ReadBackups() =>
-        ServerFlags.Table.Rows.Any(row => row.Name.StartsWith("backup-", StringComparison.Ordinal) && Has(row))
-            ? BackupSettings.Of(Find(ServerFlags.BackupTo), Find(ServerFlags.BackupRecipient),
-                Get(ServerFlags.BackupSchedule), Get(ServerFlags.BackupRetention))
-            : null;
+    private BackupSettings? ReadBackups()
+    {
+        var rows = ServerFlags.Table.Rows.Where(row => row.Name.StartsWith("backup-", StringComparison.Ordinal));
+        if (!rows.Any(Has)) return null;
+        var location = Find(ServerFlags.BackupTo) is { } text ? new BackupLocation(text) : null;
+        return BackupSettings.Of(location, Find(ServerFlags.BackupRecipient), Get(ServerFlags.BackupSchedule),
+            RetentionOf(ServerFlags.BackupRetention) ?? Retention.OfClusters);
+    }
+
+    private Retention? RetentionOf(Setting<int> flag) => FindValue(flag) is { } count ? new(count) : null;
 
     private RangeSettings ReadRanges()
     {

@@ -26,6 +26,9 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
     /// </summary>
     public Task<string> Expelled => Member?.Expelled ?? Never;
 
+    /// <summary>The ID of the Raft or etcd cluster. A restore changes it, but it is not unique.</summary>
+    public string Id => Member?.State.Cluster.ToString() ?? $"{((EtcdStore)Store).ClusterId:x}";
+
     /// <exception cref="CommandException">
     /// The data directory or a credentials file is unusable, or a port is in use. The message gives the next step.
     /// </exception>

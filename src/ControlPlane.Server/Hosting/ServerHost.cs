@@ -43,7 +43,10 @@ internal sealed class ServerHost : IAsyncDisposable
         _api = api;
         _mesos = mesos;
         Identity = identity;
-        ServerMetrics.AddTo(api, settings, identity);
+        var backups = new BackupConfiguration(
+            settings.Backups, settings.VolumeBackups, () => api.FindLocally(BackupSetup.Key));
+        var backupOwners = new BackupOwnerRecord(() => opened.Id);
+        ServerMetrics.AddTo(api, settings, identity, backups);
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new PluginHostOptions(
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
@@ -52,13 +55,13 @@ internal sealed class ServerHost : IAsyncDisposable
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         var volumeMetrics = new VolumeBackupMetrics(api.Metrics);
-        others.Add(context => new VolumeCopyController(context, api, settings.VolumeBackups, volumeMetrics));
-        if (settings.Backups is { } backups && opened.Member is { } member)
+        others.Add(context => new VolumeCopyController(context, api, backups, backupOwners, volumeMetrics));
+        if (opened.Member is { } member)
         {
             var sources = new BackupSources(
                 member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync, api.Images!.TryRepairAsync);
             others.Add(context =>
-                new BackupScheduler(backups, sources, member.State.Cluster, context.Client, TimeProvider.System, log));
+                new BackupScheduler(backups, sources, backupOwners, context.Client, TimeProvider.System, log));
         }
 
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));

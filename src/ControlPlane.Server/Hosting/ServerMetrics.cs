@@ -1,9 +1,9 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
 
@@ -12,13 +12,16 @@ namespace ControlPlane.Server.Hosting;
 /// <summary>The metrics of a server's process, disk, certificates and backups.</summary>
 internal static class ServerMetrics
 {
-    public static void AddTo(ApiServerHost api, ServerSettings settings, PkiDirectory identity)
+    public static void AddTo(
+        ApiServerHost api, ServerSettings settings, PkiDirectory identity, BackupConfiguration backups)
     {
         var page = api.Metrics;
         var disk = new DriveInfo(Path.GetFullPath(settings.DataDirectory));
         var started = (TimeProvider.System.GetUtcNow() - ServerHost.SinceProcessStart()).ToUnixTimeSeconds();
         page.Add("controlplane_build_info", "Always 1.", "version", () => [(Product.Version, 1)]);
         page.Add("controlplane_server_info", "Always 1.", "name", () => [(settings.Name, 1)]);
+        page.Add("controlplane_server_setting", "A checksum of a flag that all servers must share, or 0.", "flag",
+            () => SharedSettings.ChecksumsOf(settings, hasBackupSetup: backups.Setup.IsEnabled));
         page.Add("controlplane_time_seconds", "The Unix time.",
             () => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0);
         page.Add("process_start_time_seconds", "When the process started.", () => started);
@@ -45,8 +48,7 @@ internal static class ServerMetrics
         page.Add("controlplane_backup_failing", "1 if the last backup failed.",
             () => Backup() is { } status ? Math.Sign(status.Text("lastError").Length) : null);
 
-        JsonObject? Backup() =>
-            api.FindLocally(new(ConfigMap.Resource, "kube-system", "controlplane-backup")).Object("data");
+        JsonObject? Backup() => api.FindLocally(BackupScheduler.StatusKey).Object("data");
     }
 
     private static double ExpiryOf(string pem)

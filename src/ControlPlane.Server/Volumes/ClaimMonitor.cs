@@ -30,7 +30,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
 
     public Informer[] Informers => [_claims, _volumes, _backups, _nodes, _pods];
 
-    /// <summary>Returns the states of the bound claims that have a schedule.</summary>
+    /// <summary>Returns the states of the bound claims that have a schedule or lack a backup.</summary>
     public async Task<List<(string Name, ScheduleState State)>> CheckAsync(TaskSupervisor tasks)
     {
         var states = new List<(string, ScheduleState)>();
@@ -48,6 +48,11 @@ internal sealed class ClaimMonitor(ControllerContext context)
                 var state = ScheduleState.Of(cron, claim.Metadata.CreationTimestamp, backups, context.Time.GetUtcNow());
                 var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
                 states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
+            }
+            else if (node is not null && claim.Metadata.ControllerRef?.Kind != "Pod")
+            {
+                var state = ScheduleState.OfUnscheduled(backups, context.Time.GetUtcNow());
+                if (state.IsMissing) states.Add(($"{item.Namespace}/{item.Name}", state));
             }
         });
         return states;
@@ -90,7 +95,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
             + $"If it is lost for good, {(node is null ? "" : $"run `kubectl delete node {nodeName}`, and ")}"
             + (backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
                 ? $"restore the last backup: controlplane volume restore -n {claim.Namespace} {claim.Name} --replace"
-                : "have an administrator restore a file (`controlplane volume restore --file`), as it has no "
+                : "have an administrator restore a file (`controlplane volume restore --latest`), as it has no "
                     + $"VolumeBackup, or start empty: kubectl delete pvc -n {claim.Namespace} {claim.Name}");
         foreach (var pod in PodsOf(claim).Where(pod => IsNews(pod, advice))) Warn(pod, "VolumeNodeLost", advice);
     }

@@ -7,6 +7,17 @@ namespace ControlPlane.Server.Volumes;
 /// <summary>What a claim's backup schedule needs now. Its VolumeBackups are the only record of the past.</summary>
 internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
 {
+    /// <summary>Whether the claim has neither a schedule nor a recent backup.</summary>
+    public bool IsMissing { get; private init; }
+
+    /// <summary>Returns the state of a claim without a schedule, which something else may be backing up.</summary>
+    public static ScheduleState OfUnscheduled(IEnumerable<VolumeBackup> backups, DateTimeOffset now) =>
+        new(IsDue: false, IsFailing: false, IsStale: false)
+        {
+            IsMissing = !backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded
+                && backup.Metadata.CreationTimestamp > now.AddDays(-7)),
+        };
+
     /// <param name="createdAt">The claim's creation time. Earlier backups are of another claim with its name.</param>
     public static ScheduleState Of(
         string schedule, DateTimeOffset createdAt, IEnumerable<VolumeBackup> backups, DateTimeOffset now)

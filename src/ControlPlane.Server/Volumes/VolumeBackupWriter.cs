@@ -11,8 +11,14 @@ using ControlPlane.Server.Backups;
 namespace ControlPlane.Server.Volumes;
 
 /// <summary>Runs a claim's hooks, streams its files to the storage, and applies the retention.</summary>
-internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents agents, VolumeBackupSettings settings)
+internal sealed class VolumeBackupWriter(
+    VolumeOperation operation, VolumeAgents agents, VolumeBackupSettings settings, BackupOwner owner)
 {
+    private const int AttemptsMax = 3;
+
+    // A volume that takes this long to read would most likely change again.
+    private static readonly TimeSpan RetryPeriod = TimeSpan.FromMinutes(15);
+
     private readonly IResourceClient _client = operation.Client;
     private readonly CancellationToken _stop = operation.Stop;
     private readonly string _claim = operation.Item.As<VolumeBackup>().Spec.Claim;
@@ -26,18 +32,14 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         var hooks = new BackupHooks(operation, _claim);
         var subPath = await hooks.RunAsync(agents.RunHookAsync);
 
-        var file = (await BackupsAsync()).FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
-        using var storage = settings.StorageOf(file);
+        var stored = BackupsIn(await NamespaceAsync());
+        var file = stored.FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
         var digest = "";
         operation.Step = "waiting for other backups";
         await slots.WaitAsync(_stop);
         try
         {
-            operation.Step = "copying";
-            await StreamPipe.RunAsync(
-                output => StreamPipe.RunAsync(ExportAsync,
-                    plain => AgeFile.EncryptAsync(plain, output, [AgeKeys.PublicOf(settings.Keys[0])], _stop)),
-                encrypted => storage.WriteAsync(Path.GetFileName(file), encrypted, _stop));
+            await CopyAsync(stored, file, ExportAsync);
         }
         finally
         {
@@ -47,6 +49,8 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         return new()
         {
             ["file"] = file,
+            ["message"] = operation.Progress.Missed is not { } missed ? null
+                : $"{VolumeCopyMessage.IncompletePrefix}{missed}; pause its writers, or add a backup hook",
             ["digest"] = digest,
             ["size"] = volume.Spec.Capacity!["storage"],
             ["storageClassName"] = claim.Spec.StorageClassName,
@@ -57,19 +61,59 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         async Task ExportAsync(Stream plain)
         {
             await hooks.GuardAsync(async () => digest = await agents.ExportAsync(volume, plain, subPath));
-
-            // Otherwise the archive may lack files that the agent had already removed.
-            var current = await _client.FindAsync<PersistentVolume>(null, volume.Metadata.Name, _stop);
-            if (current is { Status.Phase: not VolumePhase.Released }) return;
-            throw new VolumeCopyException($"claim {_claim} was moved or deleted during its backup; try again");
+            await RequireAsync(volume);
         }
     }
 
-    public async Task<string?> PruneAsync(string newest) => await (await BackupsAsync()).PruneAsync(newest);
-
-    private async Task<ClaimBackups> BackupsAsync()
+    public async Task<string?> PruneAsync(string newest)
     {
-        var owner = await _client.GetAsync<Namespace>(null, operation.Namespace, _stop);
-        return new(_client, settings, owner, _claim, _stop);
+        var team = await NamespaceAsync();
+        return await BackupsIn(team).PruneAsync(_client, team, newest);
     }
+
+    // An archive cannot take back what it has, so reading changed files again starts a new one.
+    private async Task CopyAsync(ClaimBackups stored, string file, Func<Stream, Task> export)
+    {
+        using var storage = settings.StorageOf(file);
+        var started = operation.Time.GetTimestamp();
+        operation.Step = "copying";
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                await StreamPipe.RunAsync(
+                    output => StreamPipe.RunAsync(plain => ExportAsync(plain, attempt),
+                        plain => AgeFile.EncryptAsync(plain, output, settings.Recipients, _stop)),
+                    encrypted => storage.WriteAsync(Path.GetFileName(file), encrypted, _stop));
+                return;
+            }
+            catch (VolumeChangedException)
+            {
+                operation.Step = $"copying again, because {operation.Progress.Missed}";
+            }
+        }
+
+        async Task ExportAsync(Stream plain, int attempt)
+        {
+            await export(plain);
+            if (operation.Progress.Missed is null) return;
+            var mayRetry = attempt < AttemptsMax && operation.Time.GetElapsedTime(started) < RetryPeriod;
+            if (mayRetry) throw new VolumeChangedException();
+            await stored.MarkIncompleteAsync(file);
+        }
+    }
+
+    // Otherwise the archive may lack files that the agent had already removed.
+    private async Task RequireAsync(PersistentVolume volume)
+    {
+        var current = await _client.FindAsync<PersistentVolume>(null, volume.Metadata.Name, _stop);
+        if (current is { Status.Phase: not VolumePhase.Released }) return;
+        throw new VolumeCopyException($"claim {_claim} was moved or deleted during its backup; try again");
+    }
+
+    private Task<Namespace> NamespaceAsync() => _client.GetAsync<Namespace>(null, operation.Namespace, _stop);
+
+    private ClaimBackups BackupsIn(Namespace team) => new(settings, owner, ClaimBackups.PrefixOf(team, _claim), _stop);
+
+    private sealed class VolumeChangedException : Exception;
 }

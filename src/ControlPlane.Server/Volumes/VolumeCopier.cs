@@ -20,12 +20,14 @@ namespace ControlPlane.Server.Volumes;
 /// <summary>Runs a move or a restore. A new leader repeats it from the start, unless it was committed.</summary>
 internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agents, InProcessClient client)
 {
+    // For a mount. A download from S3 resumes by itself.
     private static readonly TimeSpan StorageIdleTimeout = TimeSpan.FromMinutes(1);
 
     private readonly List<string?> _warnings = [];
     private readonly CancellationToken _stop = operation.Stop;
     private readonly VolumeSwitch _switch = new(client, operation.Stop);
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
+    private string? _file;
 
     public async Task<JsonObject> MoveAsync(VolumeMoveSpec spec)
     {
@@ -63,7 +65,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    public async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec, VolumeBackupSettings settings)
+    public async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec, VolumeBackupSettings settings, BackupOwner owner)
     {
         var claim = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim, _stop);
         if (claim is null && spec.Replace == true)
@@ -77,7 +79,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             return ResultOf(await client.GetAsync<PersistentVolume>(null, _copyName, _stop));
         }
 
-        var backup = spec.File is [_, ..] ? new() { File = spec.File } : await BackupOfAsync(settings, spec);
+        var backup = await BackupOfAsync(settings, owner, spec);
+        _file = backup.File;
         if (claim is null) return await RestoreNewAsync(settings, spec, backup);
         if (spec.Replace != true)
         {
@@ -106,7 +109,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         }
 
         var message = string.Join("; also, ", _warnings.OfType<string>());
-        return new() { ["node"] = volume.LocalNode, ["message"] = message == "" ? null : message };
+        return new() { ["node"] = volume.LocalNode, ["file"] = _file, ["message"] = message == "" ? null : message };
     }
 
     // The claim is created last, so that no pod sees a part of the data. A dry run checks its quota first.
@@ -129,20 +132,30 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    private async Task<VolumeCopyStatus> BackupOfAsync(VolumeBackupSettings settings, VolumeRestoreSpec spec)
+    private async Task<VolumeCopyStatus> BackupOfAsync(
+        VolumeBackupSettings settings, BackupOwner owner, VolumeRestoreSpec spec)
     {
-        var owner = await client.GetAsync<Namespace>(
+        if (spec.File is [_, ..] path)
+        {
+            var directory = new ClaimBackups(settings, owner, $"{Path.GetDirectoryName(path)}/", _stop);
+            if (Path.GetFileName(path) == ClaimBackups.Latest) path = await directory.LatestAsync();
+            _warnings.Add(await directory.WarningIfIncompleteAsync(path));
+            return new() { File = path };
+        }
+
+        var team = await client.GetAsync<Namespace>(
             null, spec.BackupNamespace is [_, ..] other ? other : operation.Namespace, _stop);
-        var backup = await client.GetAsync<VolumeBackup>(owner.Metadata.Name, spec.Backup!, _stop);
+        var backup = await client.GetAsync<VolumeBackup>(team.Metadata.Name, spec.Backup!, _stop);
 
         // A role with wildcards can write the status, and must not reach another namespace's files that way.
-        var stored = new ClaimBackups(client, settings, owner, backup.Spec.Claim, _stop);
+        var stored = new ClaimBackups(settings, owner, ClaimBackups.PrefixOf(team, backup.Spec.Claim), _stop);
         if (backup.Status.File is not { } file || file != stored.Prefix + Path.GetFileName(file))
         {
             throw new VolumeCopyException($"backup {spec.Backup} has no file; choose one that has succeeded");
         }
 
-        _warnings.Add(await stored.CheckAsync(file));
+        _warnings.Add(await stored.CheckAsync(client, team, file));
+        _warnings.Add(await stored.WarningIfIncompleteAsync(file));
         return backup.Status;
     }
 
@@ -183,8 +196,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         Task DecryptAsync(Stream archive) => StreamPipe.CountAsync(content, Report,
             counted => AgeFile.DecryptAsync(
-                counted, archive, settings.Keys, VolumeBackupSettings.KeyFlag, _stop),
-            _stop, StorageIdleTimeout);
+                counted, archive, settings.Keys, "`controlplane backup setup --volume-key-file`", _stop),
+            _stop, settings.Location.IsS3 ? null : StorageIdleTimeout);
 
         // The file is compressed, so its progress is scaled to the size of the data.
         void Report(long readBytes) =>

@@ -28,7 +28,8 @@ internal sealed class VolumeCopyController : IController
 
     private readonly ControllerContext _context;
     private readonly ApiServerHost _api;
-    private readonly VolumeBackupSettings? _settings;
+    private readonly BackupConfiguration _backups;
+    private readonly BackupOwnerRecord _owners;
     private readonly VolumeBackupMetrics _metrics;
     private readonly ClaimMonitor _claims;
     private readonly Informer _volumes;
@@ -39,12 +40,13 @@ internal sealed class VolumeCopyController : IController
     // One pending signal suffices, since each pass reads the whole cache.
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
 
-    public VolumeCopyController(
-        ControllerContext context, ApiServerHost api, VolumeBackupSettings? settings, VolumeBackupMetrics metrics)
+    public VolumeCopyController(ControllerContext context, ApiServerHost api, BackupConfiguration backups,
+        BackupOwnerRecord owners, VolumeBackupMetrics metrics)
     {
         _context = context;
         _api = api;
-        _settings = settings;
+        _backups = backups;
+        _owners = owners;
         _metrics = metrics;
         _claims = new(context);
         _volumes = context.Informers.For(PersistentVolume.Resource);
@@ -55,8 +57,8 @@ internal sealed class VolumeCopyController : IController
 
     public string Name => Component;
 
-    private VolumeBackupSettings Settings => _settings ?? throw new VolumeCopyException(
-        "volume backups are off; start every server with --volume-backup-to and --volume-backup-key-file");
+    private VolumeBackupSettings Settings => _backups.VolumesOf(_backups.Setup) ?? throw new VolumeCopyException(
+        "volume backups are off; an administrator turns them on with `controlplane backup setup`");
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -144,15 +146,21 @@ internal sealed class VolumeCopyController : IController
         // Async, so that missing settings fail the operation like any other error.
         async Task<JsonObject> CopyAsync() => await (VolumeOperation.RecordOf(item) switch
         {
-            VolumeBackup => new VolumeBackupWriter(operation, agents, Settings).RunAsync(_backupSlots),
-            VolumeRestore restore => new VolumeCopier(operation, agents, fenced).RestoreAsync(restore.Spec, Settings),
+            VolumeBackup => (await WriterAsync()).RunAsync(_backupSlots),
+            VolumeRestore restore => new VolumeCopier(operation, agents, fenced)
+                .RestoreAsync(restore.Spec, Settings, await OwnerAsync()),
             VolumeMove move => new VolumeCopier(operation, agents, fenced).MoveAsync(move.Spec),
             _ => throw new InvariantViolationException($"{item.Key} is not a volume copy"),
         });
 
-        Task<string?> PruneAsync(string file) => new VolumeBackupWriter(operation, agents, Settings).PruneAsync(file);
+        async Task<string?> PruneAsync(string file) => await (await WriterAsync()).PruneAsync(file);
 
-        void Warn(string message) => _claims.Warn(item, $"{item.Resource.Kind.Kind}Problem", message);
+        async Task<VolumeBackupWriter> WriterAsync() => new(operation, agents, Settings, await OwnerAsync());
+
+        Task<BackupOwner> OwnerAsync() => _owners.GetAsync(_context.Client, operation.Stop);
+
+        void Warn(string message) => _claims.Warn(item,
+            item.Resource.Kind.Kind + (VolumeCopyMessage.IsIncomplete(message) ? "Incomplete" : "Problem"), message);
     }
 
     private sealed record Running(string Uid, CancellationTokenSource Cancellation)

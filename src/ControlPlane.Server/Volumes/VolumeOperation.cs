@@ -61,6 +61,7 @@ internal sealed class VolumeOperation(
         {
             // The previous leader has stored the file, so only the pruning is left.
             result["file"] = stored.File;
+            result["message"] = stored.Message;
             Progress = new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0);
         }
         else
@@ -71,11 +72,14 @@ internal sealed class VolumeOperation(
         }
 
         result.TryAdd("message", null);
-        if (result.TextOrNull("file") is { } file)
+        if (RecordOf(current) is VolumeBackup && result.TextOrNull("file") is { } file)
         {
             // Older backups are deleted only once the status names the new file.
             if (!await PersistAsync(phase, result)) return null;
-            result["message"] = await prune(file);
+            if (await prune(file) is { } problem)
+            {
+                result["message"] = result.TextOrNull("message") is { } first ? $"{first}; also, {problem}" : problem;
+            }
         }
 
         result["completionTime"] = Timestamps.Format(time.GetUtcNow());

@@ -8,7 +8,7 @@ namespace ControlPlane.Doctor;
 internal static class ClusterChecks
 {
     public static readonly DoctorCheck[] All =
-        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, DoctorCheck.Images, Backup];
+        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, DoctorCheck.Images, Backup, Settings];
 
     private const double SkewSecondsMax = 2, SecondsPerDay = 86_400;
 
@@ -18,7 +18,7 @@ internal static class ClusterChecks
         return
         [
             .. OfMembers(cluster), .. OfImages(cluster), .. cluster.Nodes.SelectMany(node => OfNode(node, cluster)),
-            .. hosts.SelectMany(OfHost), .. OfVersions(cluster),
+            .. hosts.SelectMany(OfHost), .. OfVersions(cluster), .. OfSettings(cluster), .. OfClaims(cluster),
             .. cluster.Servers.Select(server => server.Metrics).OfType<Scrape>()
                 .OrderByDescending(server => server["controlplane_store_revision"]).Take(1).SelectMany(OfStore),
             .. OfExpiry("this kubeconfig's certificate", (cluster.ClientExpires - now)?.TotalDays, 14,
@@ -176,6 +176,50 @@ internal static class ClusterChecks
             "finish the upgrade: first the servers, then the agents");
     }
 
+    // A server of an earlier release reports none.
+    private static IEnumerable<Finding> OfSettings(ClusterSurvey cluster)
+    {
+        var flags =
+            from server in cluster.Servers
+            from setting in server.Metrics?.Series("controlplane_server_setting") ?? []
+            group (server.Name, Checksum: setting.Value) by setting.Label;
+        foreach (var flag in flags)
+        {
+            var values = flag.GroupBy(server => server.Checksum, server => server.Name).ToList();
+            if (values.Count < 2) continue;
+            var listed = values.Select(servers =>
+                $"{(servers.Key == 0 ? "unset" : "one value")} on {string.Join(", ", servers)}");
+            var isBackup = flag.Key.Contains("backup", StringComparison.Ordinal);
+            yield return new(Settings, isBackup, $"--{flag.Key} differs: {string.Join("; ", listed)}",
+                $"restart the servers with the same value{(isBackup ? ", or run `controlplane backup setup`" : "")}");
+        }
+    }
+
+    // Only the leader reports these.
+    private static IEnumerable<Finding> OfClaims(ClusterSurvey cluster)
+    {
+        var stale = ClaimsWith("stale");
+        foreach (var claim in stale.Union(ClaimsWith("failing")))
+        {
+            var isStale = stale.Contains(claim);
+            yield return new(Backup, isStale, isStale ? $"claim {claim} has missed two scheduled backups"
+                : $"the latest backup of claim {claim} failed or is incomplete",
+                $"read the message: kubectl get volumebackups -n {claim.Split('/')[0]}");
+        }
+
+        foreach (var claim in ClaimsWith("missing"))
+        {
+            yield return new(Backup, false, $"claim {claim} has no backup schedule, and no backup of the last week",
+                $"kubectl annotate pvc -n {claim.Replace('/', ' ')} controlplane.dev/backup-schedule=@daily");
+        }
+
+        List<string> ClaimsWith(string state) =>
+        [
+            .. cluster.Servers.SelectMany(one => one.Metrics?.Series($"controlplane_volume_backup_{state}") ?? [])
+                .Where(series => series.Value == 1).Select(series => series.Label).Distinct(),
+        ];
+    }
+
     private static IEnumerable<Finding> OfStore(Scrape server)
     {
         if (server["etcd_mvcc_db_total_size_in_use_in_bytes"] / server["etcd_server_quota_backend_bytes"]
@@ -193,7 +237,8 @@ internal static class ClusterChecks
         const string Details = "read the error: kubectl get configmap -n kube-system controlplane-backup -o yaml";
         if (server["controlplane_backup_last_success_timestamp_seconds"] is not { } last)
         {
-            yield return new(Backup, false, "no backups are scheduled", "see docs/operations/backup.md");
+            yield return new(Backup, false, "no backups are scheduled",
+                "run `controlplane backup setup`; see docs/operations/backup.md");
         }
         else if (server.Now - last > 2 * server["controlplane_backup_interval_seconds"])
         {

@@ -14,6 +14,7 @@ internal enum DoctorCheck
     Network,
     Images,
     Backup,
+    Settings,
 }
 
 /// <summary>A problem and its remedy.</summary>

@@ -1,6 +1,8 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Client;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Platform;
@@ -14,12 +16,14 @@ namespace ControlPlane.Tests.Backups;
 
 public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixture>, IDisposable
 {
-    private static readonly string Recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(AgeKeys.NewPrivate()));
+    private static readonly byte[] Identity = AgeKeys.NewPrivate();
+    private static readonly string Recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(Identity));
 
     private readonly Scratch _scratch = new();
     private readonly FakeTimeProvider _time = new(new DateTimeOffset(2030, 1, 1, 0, 30, 0, TimeSpan.Zero));
-    private readonly Guid _cluster = Guid.NewGuid();
     private readonly List<string> _blobs = [];
+    private string _storeId = $"{Guid.NewGuid()}";
+    private JsonObject? _secret;
     private byte[] _snapshot = [1];
     private bool _isBroken;
 
@@ -34,6 +38,8 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
         () => new Dictionary<string, byte[]> { ["ca.key"] = [2], ["revoked"] = [] },
         _ => Task.FromResult<IReadOnlyList<string>>(_blobs),
         (path, _) => Task.FromResult(File.Exists(path)));
+
+    private BackupSettings Flags => SettingsOf(_scratch.DirectoryPath, Recipient, "@hourly");
 
     // The hour and minute of each file.
     private string Times => string.Join(' ',
@@ -51,6 +57,79 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
             Assert.Equal(expected, Times);
             _time.Advance(TimeSpan.FromMinutes(30));
         }
+    }
+
+    [Fact]
+    public async Task A_cluster_spares_the_backups_of_its_namesake_and_of_the_one_that_it_was_restored_from()
+    {
+        var storeId = _storeId;
+        var original = await new BackupOwnerRecord(() => storeId).GetAsync(server.Host.Client, Stop);
+        await CheckAsync(NewLeader());
+
+        // Another cluster whose servers have the same names, and so the same Raft ID.
+        await using var namesake = new ServerFixture();
+        await namesake.InitializeAsync();
+        await BackUpThriceAsync(namesake.Host.Client);
+        Assert.Equal("0030 0230 0330", Times);
+
+        _storeId = "restored";
+        await BackUpThriceAsync(server.Host.Client);
+        Assert.Equal("0030 0230 0330 0530 0630", Times);
+        var copy = await new BackupOwnerRecord(() => _storeId).GetAsync(server.Host.Client, Stop);
+        Assert.Equal(original.Id, copy.Ancestors[0]);
+
+        async Task BackUpThriceAsync(IResourceClient client)
+        {
+            for (var count = 0; count < 3; count++)
+            {
+                _time.Advance(TimeSpan.FromHours(1));
+                await NewLeader(Flags, client: client).CheckAsync(Stop);
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_leader_without_flags_reports_that_and_follows_the_setup_until_it_is_disabled()
+    {
+        await CheckAsync(NewLeader());
+        var leader = NewLeader(flags: null);
+        Assert.Contains("the leader has no --backup-to", (await CheckAsync(leader)).Text("lastError"));
+
+        var setup = new BackupSetup(null)
+        {
+            [BackupSetup.Location] = _scratch.DirectoryPath,
+            [BackupSetup.Recipients] = Recipient,
+        };
+        foreach (var expected in (string[])["0030 0031", "0030 0031 0032"])
+        {
+            setup[BackupSetup.VolumeKeys] = AgeKeys.FormatPrivate(AgeKeys.NewPrivate());
+            _secret = new() { ["data"] = setup.ToData() };
+            _time.Advance(TimeSpan.FromMinutes(1));
+            var status = await CheckAsync(leader);
+            Assert.Equal((setup.Version, null), (status.Text("lastSetup"), status.TextOrNull("lastError")));
+            Assert.Equal(expected, Times);
+        }
+
+        setup[BackupSetup.ClusterRetention] = "0";
+        _secret = new() { ["data"] = setup.ToData() };
+        Assert.Contains("--retention", (await CheckAsync(leader)).Text("lastError"));
+        setup[BackupSetup.Location] = null;
+        _secret = new() { ["data"] = setup.ToData() };
+        await leader.CheckAsync(Stop);
+        Assert.Null(await server.Host.Client.FindAsync(BackupScheduler.StatusKey, Stop));
+    }
+
+    [Fact]
+    public async Task A_new_key_file_of_volumes_starts_a_backup_that_has_it()
+    {
+        await CheckAsync(NewLeader());
+        _time.Advance(TimeSpan.FromMinutes(1));
+        var key = AgeKeys.NewPrivate();
+        var status = await CheckAsync(NewLeader(Flags, new(Flags.Location, [key], Retention.OfVolumes)));
+        await using var file = File.OpenRead(_scratch[status.Text("lastName")]);
+        await StreamPipe.RunAsync(plain => AgeFile.DecryptAsync(file, plain, [Identity], "", Stop),
+            plain => BackupArchive.ExtractAsync(plain, _scratch.DirectoryPath, Stop));
+        Assert.Equal([key], AgeKeys.ReadFile("", _scratch["pki/volume-backup.keys"]));
     }
 
     [Fact]
@@ -113,10 +192,17 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
     [Fact]
     public void Invalid_settings_are_named()
     {
-        Rejects("--backup-recipient", () => BackupSettings.Of("d", null, "@daily", 1));
-        Rejects("typo", () => BackupSettings.Of("d", $"{Recipient[..^1]}b", "@daily", 1));
-        Rejects("--backup-schedule", () => BackupSettings.Of("d", Recipient, "0 0 30 2 *", 2));
-        Rejects("s3://BUCKET", () => BackupSettings.Of("gs://b", Recipient, "@daily", 1));
+        var setup = new BackupSetup(null)
+        {
+            [BackupSetup.Location] = "d",
+            [BackupSetup.Recipients] = Recipient,
+            [BackupSetup.VolumeKeys] = AgeKeys.FormatPrivate(Identity),
+        };
+        Rejects("must not be on a server", () => setup.ToSettings());
+        Rejects("--backup-recipient", () => SettingsOf("d", null, "@daily"));
+        Rejects("typo", () => SettingsOf("d", $"{Recipient[..^1]}b", "@daily"));
+        Rejects("--backup-schedule", () => SettingsOf("d", Recipient, "0 0 30 2 *"));
+        Rejects("s3://BUCKET", () => SettingsOf("gs://b", Recipient, "@daily"));
         Rejects("AWS_ACCESS_KEY_ID", () => S3Location.Parse("s3://b", _ => null));
 
         static void Rejects(string text, Func<object?> parse) =>
@@ -125,10 +211,17 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
 
     [Fact]
     public void The_interval_of_a_weekday_schedule_spans_the_weekend() => Assert.Equal(
-        TimeSpan.FromDays(3), BackupSettings.Of("d", Recipient, "0 3 * * 1-5", 2).LongestInterval(_time.Start));
+        TimeSpan.FromDays(3), SettingsOf("d", Recipient, "0 3 * * 1-5").LongestInterval(_time.Start));
 
-    private BackupScheduler NewLeader() => new(BackupSettings.Of(_scratch.DirectoryPath, Recipient, "@hourly", 2),
-        Sources, _cluster, server.Host.Client, _time, NullLogger.Instance);
+    private static BackupSettings SettingsOf(string location, string? recipient, string schedule) =>
+        BackupSettings.Of(new BackupLocation(location), recipient, schedule, new Retention(2));
+
+    private BackupScheduler NewLeader() => NewLeader(Flags);
+
+    private BackupScheduler NewLeader(
+        BackupSettings? flags, VolumeBackupSettings? volumeFlags = null, IResourceClient? client = null) =>
+        new(new BackupConfiguration(flags, volumeFlags, () => _secret), Sources, new BackupOwnerRecord(() => _storeId),
+            client ?? server.Host.Client, _time, NullLogger.Instance);
 
     private async Task<JsonObject> CheckAsync(BackupScheduler leader)
     {

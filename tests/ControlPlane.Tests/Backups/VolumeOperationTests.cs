@@ -12,6 +12,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
 using ControlPlane.Server.Volumes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
@@ -20,6 +21,7 @@ namespace ControlPlane.Tests.Backups;
 
 public sealed class VolumeOperationTests : IDisposable
 {
+    private const string Own = "0000000000000001", Ancestor = "0000000000000002", Sibling = "0000000000000003";
     private const string PodSpec = """
         {"nodeName": "a", "containers": [{"name": "c", "image": "i",
           "env": [{"name": "CONTROLPLANE_BACKUP_HOOK", "value": "sync"}],
@@ -33,32 +35,51 @@ public sealed class VolumeOperationTests : IDisposable
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
+    private Namespace Team => _api.Find<Namespace>(null, "ns")!;
+
     public void Dispose() => _scratch.Dispose();
 
-    // A letter is the claim's UID, and a digit the time. "!" marks a VolumeBackup whose file is gone.
+    // A letter is the claim's UID, and a digit the time. "!" marks a VolumeBackup whose file is gone, and "?"
+    // an incomplete backup. "^" is of the cluster that this one was restored from, "~" of another copy, "-" of 0.3.
     [Theory]
     [InlineData(2, "a1 a2 a3", "a2 a3")]
     [InlineData(1, "a1 a2 b3", "a2 b3")]
     [InlineData(2, "a1 a2 b3 b4 c5 c6 c7", "a2 b4 c6 c7")]
     [InlineData(1, "a9 a1", "a1")]
     [InlineData(2, "a1! a2 a3! a4", "a2 a3! a4")]
-    public async Task Retention_keeps_the_last_backup_of_each_deleted_claim(int count, string before, string after)
+    [InlineData(1, "a1- a2^ a3~ a4 a5", "a1 a2 a3 a5")]
+    [InlineData(2, "a1 a2 a3? a4? a5?", "a2 a4? a5?")]
+    [InlineData(1, "a1 a2? a3? b4", "a1 a3? b4")]
+    [InlineData(1, "a1 a2? a3", "a3")]
+    public async Task Retention_spares_other_owners_and_the_last_and_last_complete_backup_of_each_claim(
+        int count, string before, string after)
     {
-        var (stored, files) = StoreBackups(count, before);
-        Assert.Null(await stored.PruneAsync(files[before[^2..]]));
-        Assert.Equal(after, string.Join(' ', _api.All<VolumeBackup>()
-            .Select(backup => backup.Metadata.Name + (File.Exists(_scratch[backup.Status.File!]) ? "" : "!"))));
-        Assert.Equal(after.Split().Count(name => name.Length == 2), Directory.GetFiles(_scratch[stored.Prefix]).Length);
+        var (stored, files) = await StoreBackupsAsync(count, before);
+        Assert.Null(await stored.PruneAsync(_api, Team, files[before.Split()[^1][..2]]));
+        Assert.Equal(after, string.Join(' ', _api.All<VolumeBackup>().Select(backup => backup.Metadata.Name
+            + (File.Exists(_scratch[backup.Status.File!]) ? "" : "!")
+            + (File.Exists(_scratch[$"{backup.Status.File}.incomplete"]) ? "?" : ""))));
+        var expectedCount = after.Split().Length - after.Count('!') + after.Count('?');
+        Assert.Equal(expectedCount, Directory.GetFiles(_scratch[stored.Prefix]).Length);
     }
 
     [Fact]
     public async Task A_restore_names_the_newer_file_that_a_restored_cluster_has_forgotten()
     {
-        var (stored, files) = StoreBackups(7, "a1! a2 a3");
-        Assert.Null(await stored.CheckAsync(files["a2"]));
+        var (stored, files) = await StoreBackupsAsync(7, "a1! a2^ a3^ a4~");
+        Assert.Null(await stored.CheckAsync(_api, Team, files["a2"]));
         _api.Delete(new(VolumeBackup.Resource, "ns", "a3"));
-        Assert.EndsWith($"--file {files["a3"]}", await stored.CheckAsync(files["a2"]));
-        await FailsAsync(stored.CheckAsync(files["a1"]), $"--file {files["a3"]}");
+        Assert.EndsWith($"--file {files["a3"]}", await stored.CheckAsync(_api, Team, files["a2"]));
+        await FailsAsync(stored.CheckAsync(_api, Team, files["a1"]), $"--file {files["a3"]}");
+        Assert.Equal(files["a3"], await stored.LatestAsync());
+    }
+
+    [Fact]
+    public async Task A_restore_of_an_incomplete_backup_names_the_last_complete_one()
+    {
+        var (stored, files) = await StoreBackupsAsync(7, "a1 a2 a3? a4?");
+        Assert.Null(await stored.WarningIfIncompleteAsync(files["a1"]));
+        Assert.EndsWith(files["a2"], await stored.WarningIfIncompleteAsync(files["a4"]));
     }
 
     [Fact]
@@ -79,14 +100,14 @@ public sealed class VolumeOperationTests : IDisposable
         await new VolumeOperation(item, _api, time, Stop).RunAsync(CopyAsync, Task.FromResult<string?>);
         Assert.Equal(["copied", "rejected"], steps);
         Assert.True(_api.Find<VolumeBackup>("ns", "b")!.Status
-            is { Phase: "Succeeded", Message: "f", TotalBytes: 9, CompletionTime: not null });
+            is { Phase: "Succeeded", Message: "incomplete: a; also, f", TotalBytes: 9, CompletionTime: not null });
 
         Task<JsonObject> CopyAsync()
         {
             steps.Add("copied");
             first.Progress = new(8, 9);
             _api.Reject = (_, _) => ApiErrors.BadRequest("denied");
-            return Task.FromResult(new JsonObject { ["file"] = "f" });
+            return Task.FromResult(new JsonObject { ["file"] = "f", ["message"] = "incomplete: a" });
         }
 
         async Task AdvanceUntilAsync(Func<bool> holds) => Assert.True(await Poll.UntilAsync(() =>
@@ -150,16 +171,26 @@ public sealed class VolumeOperationTests : IDisposable
         () => StreamPipe.CountAsync(new Pipe().Reader.AsStream(), _ => { },
             input => input.CopyToAsync(Stream.Null, Stop), Stop, TimeSpan.FromMilliseconds(1)));
 
-    private (ClaimBackups Stored, Dictionary<string, string> Files) StoreBackups(int retained, string names)
+    private async Task<(ClaimBackups Stored, Dictionary<string, string> Files)> StoreBackupsAsync(
+        int retained, string names)
     {
-        var stored = new ClaimBackups(_api, new(_scratch.DirectoryPath, [], retained),
-            _api.Find<Namespace>(null, "ns")!, "data", Stop);
+        var location = new BackupLocation(_scratch.DirectoryPath);
+        var settings = new VolumeBackupSettings(location, [], new Retention(retained));
+        var stored = new ClaimBackups(settings, new(Own, [Ancestor]), ClaimBackups.PrefixOf(Team, "data"), Stop);
         var files = new Dictionary<string, string>();
         Directory.CreateDirectory(_scratch[stored.Prefix]);
         foreach (var name in names.Split())
         {
-            var file = files[name[..2]] = stored.FileOf(DateTimeOffset.UnixEpoch.AddDays(name[1]), name[..1]);
-            if (name.Length == 2) File.WriteAllText(_scratch[file], "");
+            var own = stored.FileOf(DateTimeOffset.UnixEpoch.AddDays(name[1]), name[..1]);
+            var file = files[name[..2]] = name[^1] switch
+            {
+                '^' => own.Replace($"Z-{Own}", $"Z-{Ancestor}"),
+                '~' => own.Replace($"Z-{Own}", $"Z-{Sibling}"),
+                '-' => own.Replace($"Z-{Own}", "Z"),
+                _ => own,
+            };
+            if (name[^1] != '!') File.WriteAllText(_scratch[file], "");
+            if (name[^1] == '?') await stored.MarkIncompleteAsync(file);
             Backup(name[..2], $$"""{"phase": "Succeeded", "file": "{{file}}"}""");
         }
 

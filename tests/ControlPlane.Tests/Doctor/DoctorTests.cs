@@ -39,8 +39,24 @@ public sealed class DoctorTests
         "versions differ: 0.3.0 on server s; 0.2.0 on node n1 and 1 more", false)]
     [InlineData("controlplane_peer_reachable{address=\"10.244.2.0\"} 0",
         "node n1 does not reach n2 on the pod network", true)]
+    [InlineData("controlplane_volume_backup_stale{claim=\"a/b\"} 1",
+        "claim a/b has missed two scheduled backups", true)]
+    [InlineData("controlplane_volume_backup_failing{claim=\"a/b\"} 1",
+        "the latest backup of claim a/b failed or is incomplete", false)]
+    [InlineData("controlplane_volume_backup_missing{claim=\"a/b\"} 1",
+        "claim a/b has no backup schedule, and no backup of the last week", false)]
     public void A_bad_value_is_reported(string sample, string problem, bool isError) =>
         Assert.Equal((problem, isError), Check(sample).Select(found => (found.Problem, found.IsError)).First());
+
+    [Fact]
+    public void Servers_whose_settings_differ_are_named()
+    {
+        var servers = ((int[])[7, 0, 7]).Select((checksum, index) => new Surveyed($"server s{index}", new Scrape(
+            $"controlplane_server_setting{{flag=\"backup-to\"}} {checksum}\n{Healthy}", Now.AddSeconds(-10), Now)));
+        var survey = new ClusterSurvey(new MemberListing([]), [.. servers], [], null);
+        Assert.Equal("--backup-to differs: one value on server s0, server s2; unset on server s1",
+            Assert.Single(ClusterChecks.Run(survey, Now)).Problem);
+    }
 
     [Fact]
     public void A_port_in_use_and_an_unusable_data_directory_are_errors()

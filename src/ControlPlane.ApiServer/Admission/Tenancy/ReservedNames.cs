@@ -79,6 +79,8 @@ internal static class ReservedNames
         new(ConfigMap.Resource, ClusterFeature.Key.Name, "the feature switches"),
         new(ConfigMap.Resource, ClusterRanges.ConfigMapName, "the cluster's address ranges"),
         new(ConfigMap.Resource, "controlplane-backup", "the status of backups"),
+        new(ConfigMap.Resource, "controlplane-backup-owner", "the ID of the backups that this cluster may delete"),
+        new(Secret.Resource, "controlplane-backup", "the destination and keys of backups"),
         new(ConfigMap.Resource, "extension-apiserver-authentication", "the CAs that aggregated APIs trust"),
         new(ConfigMap.Resource, "user-HASH", "a user, whose tokens are bound to it"),
         new(Secret.Resource, "plugin.*", "code that runs on the servers") { Type = "controlplane.dev/plugin" },

@@ -9,20 +9,21 @@ using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 
-/// <summary><c>controlplane backup</c>: handles the backups that servers write. Needs no server.</summary>
+/// <summary><c>controlplane backup</c>: the commands that need no server, and those that do.</summary>
 internal static class BackupCommand
 {
     public static Command Create(Terminal terminal) =>
-        new("backup", "Create a key for scheduled backups, list them and restore one.")
+        new("backup", "Set up scheduled backups, list them and restore one.")
         {
-            Keygen(terminal), List(terminal), Restore(terminal),
+            Keygen(terminal), BackupSetupCommands.Setup(terminal), BackupSetupCommands.Now(terminal),
+            BackupSetupCommands.Disable(terminal), List(terminal), Restore(terminal),
         };
 
     private static CommandWithExamples Keygen(Terminal terminal)
     {
         var file = new Argument<string>("FILE") { Description = "New file for the private key" };
         var keygen = new CommandWithExamples(
-            "keygen", "Create an age key pair, and print the public key for `server --backup-recipient`.", """
+            "keygen", "Create an age key pair, and print the public key for `backup setup`.", """
             controlplane backup keygen backup.key
             """) { file };
         keygen.SetAction(parsed =>
@@ -36,8 +37,7 @@ internal static class BackupCommand
 
             var recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(key));
             AtomicFile.WriteSecret(path, $"# public key: {recipient}\n{AgeKeys.FormatPrivate(key)}\n");
-            terminal.Error.WriteLine($"No backup can be restored without {path}. "
-                + "Keep it away from the servers, unless it is for volume backups.");
+            terminal.Error.WriteLine($"No backup can be restored without {path}. Keep it away from the servers.");
             terminal.Out.WriteLine(recipient);
             return ExitCode.Success;
         });
@@ -46,22 +46,55 @@ internal static class BackupCommand
 
     private static CommandWithExamples List(Terminal terminal)
     {
-        var location = new Argument<string>("LOCATION") { Description = "The servers' --backup-to" };
+        var location = new Argument<string>("LOCATION") { Description = "A directory, or s3://BUCKET/PREFIX" };
+        var identity = new Option<string?>("--identity")
+        {
+            Description = "List only the backups that this private key opens",
+            HelpName = "FILE",
+        };
         var list = new CommandWithExamples("list", "List backups, oldest first.", """
-            controlplane backup list s3://backups/production
-            """) { location };
+            controlplane backup list s3://backups/production --identity backup.key
+            """) { location, identity };
         list.SetAction(async (parsed, stop) =>
         {
             var place = parsed.GetValue(location)!;
-            using var storage = IBackupStorage.Open(place);
-            var rows = (await storage.ListAsync(stop)).Where(file => file.Name.EndsWith(BackupWriter.Extension))
-                .OrderBy(file => file.Name, StringComparer.Ordinal)
-                .Select(file => (string[])[Path.Join(place, file.Name), ByteSize.Format(file.SizeBytes)]).ToList();
-            if (rows.Count == 0) terminal.Error.WriteLine($"no backups in {place}");
-            else new TablePrinter(terminal.Out).Print([["BACKUP", "SIZE"], .. rows]);
+            var keys = parsed.GetValue(identity) is { } path ? AgeKeys.ReadFile("--identity", path) : null;
+            using var storage = new BackupLocation(place).Open();
+            var files = new List<(string Name, long SizeBytes)>();
+            foreach (var file in (await storage.ListAsync(stop)).OrderBy(file => file.Name, StringComparer.Ordinal))
+            {
+                if (!file.Name.EndsWith(BackupName.Extension, StringComparison.Ordinal)) continue;
+                if (keys is null || await IsForAsync(storage, file.Name, keys, stop)) files.Add(file);
+            }
+
+            var rows = files.Select(file => (string[])[Path.Join(place, file.Name), ByteSize.Format(file.SizeBytes)]);
+            if (files.Count > 0) new TablePrinter(terminal.Out).Print([["BACKUP", "SIZE"], .. rows]);
+            else terminal.Error.WriteLine($"no backups in {place}{(keys is null ? "" : " for that key")}");
+            if (files.DistinctBy(file => BackupName.Parse(file.Name)?.Owner).Count() > 1)
+            {
+                terminal.Error.WriteLine("Note: several clusters or restored copies wrote these, so the last may not "
+                    + "be the one that you want. Each has its own ID at the end of the name.");
+            }
+
             return ExitCode.Success;
         });
         return list;
+    }
+
+    private static async Task<bool> IsForAsync(
+        IBackupStorage storage, string name, List<byte[]> keys, CancellationToken stop)
+    {
+        try
+        {
+            await using var content = (await storage.ReadAsync(name, stop)).Content;
+            return await AgeFile.IsForAsync(content, keys, stop);
+        }
+        catch (IOException)
+        {
+            // A running cluster may have deleted it since the listing.
+            if ((await storage.ListAsync(stop)).Exists(file => file.Name == name)) throw;
+            return false;
+        }
     }
 
     private static CommandWithExamples Restore(Terminal terminal)
@@ -148,7 +181,7 @@ internal static class BackupCommand
             throw new UsageException($"specify one of the backups that `controlplane backup list {source}` shows");
         }
 
-        using var storage = IBackupStorage.Open(name == source ? "." : source[..^name.Length]);
+        using var storage = new BackupLocation(name == source ? "." : source[..^name.Length]).Open();
         var (content, sizeBytes) = await storage.ReadAsync(name, stop);
         var doneBytes = 0L;
         try

@@ -2,10 +2,12 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Server.Volumes;
 using ControlPlane.Tooling.Applying;
 using ControlPlane.Tooling.Messages;
@@ -50,7 +52,11 @@ internal static class VolumeCommand
     {
         var node = NodeOption();
         var backup = Text("--backup", "[NAMESPACE/]NAME", "The VolumeBackup (default: the claim's last one)");
-        var file = Text("--file", "PATH", "Instead, a path below --volume-backup-to; for administrators");
+        var file = Text("--file", "PATH", "Instead, a path in the backup storage; for administrators");
+        var latest = new Option<bool>("--latest")
+        {
+            Description = "Instead, the claim's newest file, even without a VolumeBackup; for administrators",
+        };
         var size = Text("--size", "QUANTITY", "The size of a new claim (default: that of the backup's claim)");
         var replace = new Option<bool>("--replace")
         {
@@ -61,7 +67,7 @@ internal static class VolumeCommand
             controlplane volume restore data-db-0 --replace    # after its node was lost
             """)
         {
-            backup, file, size, replace, node,
+            backup, file, latest, size, replace, node,
         };
         return WithAction(command, terminal, () => VolumeRestore.Resource, async (spec, cluster, parsed, stop) =>
         {
@@ -69,7 +75,17 @@ internal static class VolumeCommand
             spec["replace"] = parsed.GetValue(replace);
             spec["file"] = parsed.GetValue(file);
             spec["size"] = parsed.GetValue(size);
-            if (parsed.GetValue(backup)?.Split('/', 2) is { } parts)
+            if (parsed.GetValue(latest))
+            {
+                if (spec["file"] is not null || parsed.GetValue(backup) is not null)
+                {
+                    throw new UsageException("--latest excludes --backup and --file; specify one of them");
+                }
+
+                var team = await cluster.Client.GetAsync<Namespace>(null, cluster.Namespace, stop);
+                spec["file"] = ClaimBackups.PrefixOf(team, spec.Text("claim")) + ClaimBackups.Latest;
+            }
+            else if (parsed.GetValue(backup)?.Split('/', 2) is { } parts)
             {
                 spec["backup"] = parts[^1];
                 spec["backupNamespace"] = parts.Length > 1 ? parts[0] : null;
@@ -149,9 +165,13 @@ internal static class VolumeCommand
         var result = await ProgressIndicator.ShowAsync(terminal, created.Name, WatchAsync(), bytes: () => bytes);
         var message = result.Text("message");
         if (result.Text("phase") == VolumeCopyPhase.Failed) throw new CommandException(message);
+        var file = result.TextOrNull("file");
+        var node = result.TextOrNull("node");
+        var source = node is null || file is null ? "" : $" from {file}";
+        var destination = node is null ? file : $"node {node}";
+        terminal.Out.WriteLine($"copied {ByteSize.Format(bytes.Done)}{source} to {destination}");
+        if (VolumeCopyMessage.IsIncomplete(message)) throw new CommandException($"the backup is stored, but {message}");
         if (message != "") terminal.Error.WriteLine($"warning: {message}");
-        var destination = result.TextOrNull("file") ?? $"node {result.Text("node")}";
-        terminal.Out.WriteLine($"copied {ByteSize.Format(bytes.Done)} to {destination}");
 
         async Task<JsonObject?> WatchAsync()
         {

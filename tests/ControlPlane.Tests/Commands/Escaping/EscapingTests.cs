@@ -40,6 +40,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "apply -f FILES/job.yaml", "plan -f FILES/job.yaml", "get pod/p", "describe pod/p", "delete pod/p", "logs p",
         "doctor", "version", "dashboard", "dashboard token", "token create", "move-leader",
         "workflow stop r", "workflow retry r", "snapshot save FILES/snapshot",
+        "backup setup", "backup now", "backup disable",
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",
         "app rollback -a web", "app config set A=b -a web", "app config unset A -a web", "app scale web=1 -a web",
         "app logs -a web", "app run true -a web", "app promote --to other -a web", "app destroy -a web --confirm web",

@@ -1,0 +1,32 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Tooling.Messages;
+
+namespace ControlPlane.Server.Backups;
+
+/// <summary>The settings in effect: those of <see cref="BackupSetup"/>, or else this server's flags.</summary>
+/// <param name="findSetup">Returns the current Secret, or null.</param>
+internal sealed class BackupConfiguration(
+    BackupSettings? clusterFlags, VolumeBackupSettings? volumeFlags, Func<JsonObject?> findSetup)
+{
+    public BackupSetup Setup => new(findSetup());
+
+    public bool HasFlags => clusterFlags is not null || volumeFlags is not null;
+
+    /// <summary>Returns null if the cluster is not backed up.</summary>
+    /// <exception cref="UsageException">The Secret was edited, and is invalid.</exception>
+    public BackupSettings? ClusterOf(BackupSetup setup)
+    {
+        if (setup.IsEnabled) return setup.ToSettings().Cluster with { VolumeKeys = volumeFlags?.Keys ?? [] };
+        return clusterFlags is null ? null : clusterFlags with { VolumeKeys = volumeFlags?.Keys ?? [] };
+    }
+
+    /// <summary>Returns null if volumes cannot be backed up. Keys from either source decrypt.</summary>
+    /// <exception cref="UsageException">The Secret was edited, and is invalid.</exception>
+    public VolumeBackupSettings? VolumesOf(BackupSetup setup)
+    {
+        var settings = setup.IsEnabled ? setup.ToSettings().Volumes : volumeFlags;
+        if (settings is null) return null;
+        var others = setup.IsEnabled ? volumeFlags?.Keys ?? [] : setup.ReadVolumeKeys();
+        return settings with { Keys = [.. settings.Keys, .. others] };
+    }
+}
