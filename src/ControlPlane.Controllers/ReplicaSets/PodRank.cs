@@ -9,22 +9,28 @@ namespace ControlPlane.Controllers.ReplicaSets;
 
 /// <summary>
 /// Orders a ReplicaSet's pods for scale-down. Deleted first, in order of precedence: unbound, pending, not ready,
-/// awaiting eviction, low deletion cost, on a node with many replicas, recently ready, often restarted, newest.
+/// awaiting eviction, low deletion cost, on a node with many replicas, in a zone with many, recently ready, often
+/// restarted, newest.
 /// </summary>
 internal sealed class PodRank : IComparer<Pod>
 {
     private const string DeletionCostAnnotation = "controller.kubernetes.io/pod-deletion-cost";
 
-    private readonly Dictionary<string, int> _podsOfNode;
+    // For each pod, the number of replicas on its node, and in its zone, that are deleted after it. Comparing totals
+    // instead would delete all pods of the fullest node.
+    private readonly Dictionary<string, int> _keptOnNode = [];
+    private readonly Dictionary<string, int> _keptInZone = [];
     private readonly DateTimeOffset _now;
     private readonly World _world;
 
     /// <param name="pods">All active pods of the set.</param>
-    public PodRank(IEnumerable<Pod> pods, World world)
+    public PodRank(IReadOnlyList<Pod> pods, World world)
     {
         _now = world.Now;
         _world = world;
-        _podsOfNode = pods.Where(pod => pod.IsBound).CountBy(pod => pod.Spec.NodeName!).ToDictionary();
+        var bound = pods.Where(pod => pod.IsBound).ToList();
+        CountKept(bound, pod => pod.Spec.NodeName, _keptOnNode);
+        CountKept(bound, ZoneOf, _keptInZone);
     }
 
     public int Compare(Pod? left, Pod? right)
@@ -36,7 +42,8 @@ internal sealed class PodRank : IComparer<Pod>
         if (order == 0 && !left.IsReady) order = IsAboutToBeReady(left).CompareTo(IsAboutToBeReady(right));
         if (order == 0) order = IsAwaitingEviction(right).CompareTo(IsAwaitingEviction(left));
         if (order == 0) order = CostOf(left).CompareTo(CostOf(right));
-        if (order == 0) order = ColocatedCount(right).CompareTo(ColocatedCount(left));
+        if (order == 0) order = CountOf(_keptOnNode, right).CompareTo(CountOf(_keptOnNode, left));
+        if (order == 0) order = CountOf(_keptInZone, right).CompareTo(CountOf(_keptInZone, left));
         if (order == 0 && left.IsReady) order = ReadyMagnitude(left).CompareTo(ReadyMagnitude(right));
         if (order == 0) order = RestartsOf(right).CompareTo(RestartsOf(left));
         if (order == 0) order = right.Metadata.CreationTimestamp.CompareTo(left.Metadata.CreationTimestamp);
@@ -61,7 +68,20 @@ internal sealed class PodRank : IComparer<Pod>
         pod.Metadata.Annotations?.GetValueOrDefault(DeletionCostAnnotation) is { } text
             && int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var cost) ? cost : 0;
 
-    private int ColocatedCount(Pod pod) => pod.IsBound ? _podsOfNode.GetValueOrDefault(pod.Spec.NodeName!) : 0;
+    private static int CountOf(Dictionary<string, int> counts, Pod pod) => counts.GetValueOrDefault(pod.Metadata.Name);
+
+    private string? ZoneOf(Pod pod) =>
+        _world.Get<Node>(null, pod.Spec.NodeName!)?.Metadata.Labels?.GetValueOrDefault(Spreading.ZoneLabel);
+
+    // Each domain is sorted before its counts are stored, so only the criteria that are already known decide.
+    private void CountKept(List<Pod> pods, Func<Pod, string?> domainOf, Dictionary<string, int> counts)
+    {
+        foreach (var domain in pods.GroupBy(domainOf).Where(group => group.Key is not null))
+        {
+            var keptFirst = domain.OrderDescending(this).ToList();
+            foreach (var (index, pod) in keptFirst.Index()) counts[pod.Metadata.Name] = index;
+        }
+    }
 
     // Compare on a log scale: a few seconds are irrelevant between pods that have been ready for weeks.
     private int ReadyMagnitude(Pod pod) => Readiness.Since(pod) is { } since && _now > since

@@ -12,8 +12,6 @@ namespace ControlPlane.Controllers.Services;
 /// <param name="IsReady">Whether it accepts new connections.</param>
 internal sealed record Backend(Pod Pod, string? Zone, ImmutableArray<EndpointPort> Ports, bool IsReady)
 {
-    private const string ZoneLabel = "topology.kubernetes.io/zone";
-
     /// <summary>Returns null if the pod has no IP address or has finished.</summary>
     /// <param name="node">The pod's node, or null if the pod is unbound or the node was deleted.</param>
     public static Backend? Of(Service service, Pod pod, Node? node)
@@ -21,7 +19,7 @@ internal sealed record Backend(Pod Pod, string? Zone, ImmutableArray<EndpointPor
         if (pod.IsFinished || string.IsNullOrEmpty(pod.Status.PodIP)) return null;
         var isReady = service.Spec.PublishNotReadyAddresses == true || (pod.IsReady && !pod.Metadata.IsBeingDeleted);
         var ports = service.Spec.Ports.Select(port => PortOf(pod, port)).OfType<EndpointPort>();
-        return new(pod, node?.Metadata.Labels?.GetValueOrDefault(ZoneLabel), [.. ports], isReady);
+        return new(pod, node?.Metadata.Labels?.GetValueOrDefault(Spreading.ZoneLabel), [.. ports], isReady);
     }
 
     public PackedEndpoint ToSlice(Service service) => new(Ports, new SliceEndpoint

@@ -20,10 +20,21 @@ public sealed record AffinityProfile
 
     public ImmutableArray<SpreadPreference> SpreadPreferences { get; init; } = [];
 
-    /// <summary>Whether placing other pods cannot change which node is best, as long as it has capacity.</summary>
-    internal bool IsStatic => Rules.IsEmpty && PodPreferences.IsEmpty && SpreadPreferences.IsEmpty;
+    /// <summary>The other replicas of the pod's workload, or null if it is not spread by default.</summary>
+    public ReplicaSpread? Replicas { get; init; }
 
-    internal bool HasPreferences => !NodePreferences.IsEmpty || !PodPreferences.IsEmpty || !SpreadPreferences.IsEmpty;
+    /// <summary>
+    /// Whether the pod itself states a preference, which then ranks ahead of <see cref="Replicas"/>. The terms of other
+    /// pods do not, or they could gather all replicas on one node.
+    /// </summary>
+    public bool HasOwnPreferences { get; init; }
+
+    /// <summary>Whether placing other pods cannot change which node is best, as long as it has capacity.</summary>
+    internal bool IsStatic => Rules.IsEmpty && PodPreferences.IsEmpty && SpreadPreferences.IsEmpty && Replicas is null;
+
+    internal bool HasPreferences => HasScores || Replicas is not null;
+
+    internal bool HasScores => !NodePreferences.IsEmpty || !PodPreferences.IsEmpty || !SpreadPreferences.IsEmpty;
 }
 
 /// <summary>Preferred node affinity.</summary>

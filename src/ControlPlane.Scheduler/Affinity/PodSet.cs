@@ -4,7 +4,7 @@ using ControlPlane.Scheduler.Columns;
 namespace ControlPlane.Scheduler.Affinity;
 
 /// <summary>The pods that match an affinity or spread selector, counted per row. Not thread-safe.</summary>
-public sealed class PodSet
+public class PodSet
 {
     // Sparse, so that the size depends on the number of pods, not of nodes.
     private readonly Dictionary<int, int> _countOn = [];
@@ -24,6 +24,11 @@ public sealed class PodSet
         ref var bits = ref CollectionsMarshal.GetValueRefOrAddDefault(_rowsIn, row / 16, out _);
         bits = count == 0 ? bits & ~(1 << (row % 16)) : bits | (1 << (row % 16));
         if (bits == 0) _rowsIn.Remove(row / 16);
+        OnCountChanged(row, count - change, count);
+    }
+
+    private protected virtual void OnCountChanged(int row, int before, int after)
+    {
     }
 
     /// <summary>Clears the bits of the rows that host any of these pods.</summary>

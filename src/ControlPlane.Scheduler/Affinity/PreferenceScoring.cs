@@ -13,9 +13,16 @@ internal static class PreferenceScoring
 {
     private const int PointsMax = 100;
 
-    /// <summary>Clears all rows except the highest-scoring ones.</summary>
+    /// <summary>Clears all rows except the most preferred ones.</summary>
     /// <param name="rows">A bitmap of the feasible nodes.</param>
     public static void RetainBest(AffinityProfile preferences, Span<byte> rows, int rowCount)
+    {
+        if (!preferences.HasOwnPreferences) preferences.Replicas?.RetainBest(rows);
+        if (preferences.HasScores) RetainHighestScores(preferences, rows, rowCount);
+        if (preferences.HasOwnPreferences) preferences.Replicas?.RetainBest(rows);
+    }
+
+    private static void RetainHighestScores(AffinityProfile preferences, Span<byte> rows, int rowCount)
     {
         var space = ArrayPool<long>.Shared.Rent(2 * rowCount);
         var points = space.AsSpan(0, rowCount);

@@ -72,6 +72,10 @@ public sealed record ClusterFeature(string Name, string Description)
         check: "Check that claims request what they need. Lift the limits before you roll an agent back: an older "
             + "one cannot raise them");
 
+    internal static ClusterFeature SpreadReplicas { get; } = Add(ProductRelease.V04, "spread-replicas",
+        "Spread the replicas of Deployments and StatefulSets over nodes, then zones",
+        check: "It applies to pods created afterward. Fewer nodes stay empty");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

@@ -29,10 +29,14 @@ internal sealed class AffinityIndex(NodeTable nodes)
 
     // The results of IsExempt that classes depend on.
     private readonly Dictionary<(string Namespace, string Holder), bool> _exemptions = [];
+    private readonly DefaultSpread _replicas = new(nodes);
     private int _referrerCount;
 
     /// <summary>The number of distinct selections and references to them, including unused ones.</summary>
-    public int Count => _selections.Count + _referrerCount;
+    public int Count => _selections.Count + _referrerCount + _replicas.Count;
+
+    /// <summary>Whether replicas are spread by default. After a change, every pod must be reclassified.</summary>
+    public bool SpreadsReplicas { get; set; }
 
     /// <summary>
     /// Returns whether the pods of the first namespace ignore the required anti-affinity of those of the second.
@@ -63,6 +67,7 @@ internal sealed class AffinityIndex(NodeTable nodes)
         _others.Clear();
         _changed.Clear();
         _exemptions.Clear();
+        _replicas.Clear();
         _referrerCount = 0;
     }
 
@@ -98,6 +103,7 @@ internal sealed class AffinityIndex(NodeTable nodes)
         var profile = new ProfileBuilder(this, nodes, pod, constraints);
         profile.AddGangs(gang);
         profile.AddSpreads();
+        if (SpreadsReplicas) profile.AddReplicas();
         if (pod.Spec.Affinity?.PodAffinity is { } affinity) profile.AddAffinity(affinity);
         if (pod.Spec.Affinity?.PodAntiAffinity is { } antiAffinity) profile.AddAntiAffinity(antiAffinity);
         if (_selections.Count > 0) profile.AddTermsOfOtherPods();
@@ -158,6 +164,8 @@ internal sealed class AffinityIndex(NodeTable nodes)
             ImmutableArray.CreateBuilder<PodPreference>();
         private readonly ImmutableArray<SpreadPreference>.Builder _spreads =
             ImmutableArray.CreateBuilder<SpreadPreference>();
+        private ReplicaSpread? _replicas;
+        private bool _hasOwnPreferences;
 
         /// <summary>Adds the topology rules of a gang and of its ancestors.</summary>
         public void AddGangs(Gang? gang)
@@ -195,6 +203,14 @@ internal sealed class AffinityIndex(NodeTable nodes)
                     _spreads.Add(new(selection.Pods, topology, counted));
                 }
             }
+        }
+
+        public void AddReplicas()
+        {
+            _replicas = index._replicas.Of(pod, out var owner);
+            if (_replicas is null) return;
+            _sets.Add(_replicas);
+            _key.Append("\nreplica of ").Append(owner);
         }
 
         public void AddAffinity(PodAffinity podAffinity)
@@ -263,11 +279,14 @@ internal sealed class AffinityIndex(NodeTable nodes)
                 NodePreferences = nodePreferences,
                 PodPreferences = _preferences.ToImmutable(),
                 SpreadPreferences = _spreads.ToImmutable(),
+                Replicas = _replicas,
+                HasOwnPreferences = _hasOwnPreferences || !nodePreferences.IsEmpty,
             };
         }
 
         private void AddPreference(WeightedPodAffinityTerm preference, int weight)
         {
+            _hasOwnPreferences = true;
             var selection = Register(preference.PodAffinityTerm, weight);
             _preferences.Add(new(selection.Pods, nodes.TopologyOf(preference.PodAffinityTerm.TopologyKey), weight));
         }

@@ -136,6 +136,7 @@ internal sealed class ClusterState
         var reclaimed = Reclaims;
         IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
+        _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
         Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
         if (Reclaims != reclaimed) _version++;
     }

@@ -35,8 +35,14 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     // The table's NamedResourceCount when a request was first left out for lack of a column.
     private int? _omittedAt;
 
-    /// <summary>Whether a resource that a class omits may have a column now. <see cref="Clear"/> resets it.</summary>
-    public bool IsStale => _omittedAt < table.NamedResourceCount;
+    /// <summary>
+    /// Whether a resource that a class omits may have a column now, or <see cref="SpreadsReplicas"/> has changed.
+    /// <see cref="Clear"/> resets it.
+    /// </summary>
+    public bool IsStale => _omittedAt < table.NamedResourceCount || SpreadsReplicas != AffinityTerms.SpreadsReplicas;
+
+    /// <summary>Whether replicas are spread by default. It takes effect at the next <see cref="Clear"/>.</summary>
+    public bool SpreadsReplicas { get; set; }
 
     /// <summary>The inter-pod affinity index. Changes to it can move pods to other classes.</summary>
     public AffinityIndex AffinityTerms { get; } = new(table);
@@ -47,6 +53,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         _classes.Clear();
         _omittedAt = null;
         AffinityTerms.Clear();
+        AffinityTerms.SpreadsReplicas = SpreadsReplicas;
     }
 
     /// <param name="gang">The pod's gang, or null.</param>
