@@ -5,6 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.IngressProxy;
@@ -45,8 +46,7 @@ internal sealed class IngressCertificates(ILogger logger)
             var pem = PemOf(secret);
             var issuers = new X509Certificate2Collection();
             issuers.ImportFromPem(pem.Chain);
-            var chain = SslStreamCertificateContext.Create(
-                X509Certificate2.CreateFromPem(pem.Chain, pem.Key), issuers, offline: true);
+            var chain = CertificateContexts.Create(X509Certificate2.CreateFromPem(pem.Chain, pem.Key), issuers);
             logger.LogInformation("loaded the certificate in Secret {Secret}", name);
             return chain;
         }

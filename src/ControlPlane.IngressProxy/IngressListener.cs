@@ -151,7 +151,7 @@ internal sealed class IngressListener(
                 HandshakeTimeout = ProxyLimits.HandshakeTimeout,
                 OnConnection = hello => ValueTask.FromResult(new SslServerAuthenticationOptions
                 {
-                    ServerCertificateContext = certificateFor(hello.ClientHelloInfo.ServerName ?? "")
+                    ServerCertificateContext = certificateFor(ServerNames.AsSent(hello.ClientHelloInfo.ServerName))
                         ?? throw new AuthenticationException("no Ingress has a certificate for this name"),
                 }),
             });

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Replica;
 
@@ -11,7 +12,7 @@ namespace ControlPlane.Replica;
 /// <param name="chain">Intermediate certificates to send with it.</param>
 public sealed class RenewableCertificate(X509Certificate2 certificate, X509Certificate2Collection? chain = null)
 {
-    private volatile SslStreamCertificateContext _context = ContextOf(certificate, chain);
+    private volatile SslStreamCertificateContext _context = CertificateContexts.Create(certificate, chain);
 
     public X509Certificate2 Current => _context.TargetCertificate;
 
@@ -19,10 +20,5 @@ public sealed class RenewableCertificate(X509Certificate2 certificate, X509Certi
     public SslStreamCertificateContext Context => _context;
 
     public void Replace(X509Certificate2 certificate, X509Certificate2Collection? chain = null) =>
-        _context = ContextOf(certificate, chain);
-
-    // Offline, because the cluster's own CA has no intermediate certificates to download.
-    private static SslStreamCertificateContext ContextOf(
-        X509Certificate2 certificate, X509Certificate2Collection? chain) =>
-        SslStreamCertificateContext.Create(certificate, chain, offline: true);
+        _context = CertificateContexts.Create(certificate, chain);
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Pki;
 
@@ -77,6 +78,6 @@ public sealed class FrontProxyIdentity
             X509AuthorityKeyIdentifierExtension.CreateFromCertificate(authority, true, false));
         using var issued = request.Create(
             authority, authority.NotBefore, authority.NotAfter, [1, .. RandomNumberGenerator.GetBytes(15)]);
-        return SslStreamCertificateContext.Create(issued.CopyWithPrivateKey(key), null, offline: true);
+        return CertificateContexts.Create(issued.CopyWithPrivateKey(key), null);
     }
 }

@@ -116,7 +116,7 @@ internal sealed class AcmeClient(HttpMessageHandler handler, ECDsa accountKey, T
                 headers.Location is { } location ? new Uri(new Uri(url), location).AbsoluteUri : "",
                 time.GetUtcNow() + headers.RetryAfter?.Delta ?? headers.RetryAfter?.Date);
             if (response.IsSuccessStatusCode) return result;
-            var detail = result.Json.TextOrNull("detail") ?? $"{response.ReasonPhrase} for {url}";
+            var detail = AcmeException.DetailOf(result.Json) ?? $"{response.ReasonPhrase} for {url}";
             throw new AcmeException($"the CA responded {(int)response.StatusCode}: {detail}")
             {
                 IsBadNonce = result.Json.Text("type") == "urn:ietf:params:acme:error:badNonce",
@@ -172,4 +172,14 @@ internal sealed class AcmeException(string message) : Exception(message)
 
     /// <summary>The time before which the CA wants no retry.</summary>
     public DateTimeOffset? RetryAt { get; init; }
+
+    /// <summary>Returns a problem document's text, with its subproblems (RFC 8555, 6.7.1), or null.</summary>
+    public static string? DetailOf(JsonObject? problem)
+    {
+        // The outer text is often only "Errors during validation".
+        var causes = problem.Items("subproblems").Select(one => one.TextOrNull("detail")).OfType<string>().ToList();
+        var outer = problem.TextOrNull("detail");
+        if (causes.Count == 0) return outer;
+        return outer is null ? string.Join("; ", causes) : $"{outer}: {string.Join("; ", causes)}";
+    }
 }

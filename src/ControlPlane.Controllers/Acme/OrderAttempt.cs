@@ -90,8 +90,9 @@ internal sealed class OrderAttempt(
         }
 
         order = await PollAsync(ca, url, order);
-        return order.Status == "valid" ? (await ca.PostAsync(order.Json.Text("certificate"), null, stop)).Body
-            : throw new AcmeException($"the order is \"{order.Status}\": {order.Json.Text("error", "detail")}");
+        if (order.Status == "valid") return (await ca.PostAsync(order.Json.Text("certificate"), null, stop)).Body;
+        var detail = AcmeException.DetailOf(order.Json.Object("error"));
+        throw new AcmeException($"the order is \"{order.Status}\": {detail}");
     }
 
     private async Task AuthorizeAsync(AcmeClient ca, string url)
@@ -109,7 +110,7 @@ internal sealed class OrderAttempt(
         }
 
         if (authorization.Status == "valid") return;
-        var detail = authorization.Json.Items("challenges").Select(one => one.TextOrNull("error", "detail"))
+        var detail = authorization.Json.Items("challenges").Select(one => AcmeException.DetailOf(one.Object("error")))
             .FirstOrDefault(text => text is not null) ?? $"the authorization is \"{authorization.Status}\"";
         throw new AcmeException($"validation failed; point the host's DNS record at the ingress's port 80: {detail}");
     }

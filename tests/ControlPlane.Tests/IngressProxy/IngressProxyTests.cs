@@ -266,6 +266,19 @@ public sealed class IngressProxyTests : IAsyncDisposable
         Assert.Equal("CN=second", _subject);
     }
 
+    [Theory]
+    [InlineData("xn--bcher-kva.test")]
+    [InlineData("xn--fa-hia.xn--p1ai")]
+    public async Task An_internationalized_host_gets_its_certificate(string host)
+    {
+        _forwarder.Routes = new(IngressClaims.ByAge([IngressOf("one", host, "/", 1)]), [ServiceOf("one", 1)], []);
+        LoadCertificate("international");
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"https://{await ListenAsync(hasTls: true)}");
+        request.Headers.Host = host;
+        await _http.SendAsync(request, Token);
+        Assert.Equal("CN=international", _subject);
+    }
+
     [Fact]
     public async Task A_port_in_use_is_not_taken_while_its_owner_restarts()
     {

@@ -87,6 +87,10 @@ public sealed class AcmeOrderTests : IDisposable
     [Theory]
     [InlineData("/d", "<html>", "not an ACME directory")]
     [InlineData("/authorization", """{"status":"invalid"}""", "validation failed")]
+    [InlineData("/authorization", """
+        {"status":"invalid","challenges":[{"error":{"detail":"Errors during validation",
+         "subproblems":[{"detail":"CAA record for a.test prevents issuance"},{"detail":"no AAAA record"}]}}]}
+        """, "Errors during validation: CAA record for a.test prevents issuance; no AAAA record")]
     [InlineData("/certificate", "junk", "no certificate for the key")]
     public async Task A_failing_host_is_tried_five_times_in_an_hour(string failing, string body, string message)
     {
