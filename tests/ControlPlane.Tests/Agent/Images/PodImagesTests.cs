@@ -136,7 +136,7 @@ public sealed class PodImagesTests : IAsyncDisposable
 
         public void RecordInput(Pod pod, PodInput input) => Assert.Fail("pulls are no news of a container");
 
-        public void Failed(Pod pod, int container, int exitCode, string lastLine) => Assert.Fail("nothing runs");
+        public void Failed(Pod pod, PodInput.Exited exit, string lastLine) => Assert.Fail("nothing runs");
 
         public void Killing(Pod pod, string container) => Assert.Fail("nothing runs");
 

@@ -128,7 +128,7 @@ internal sealed class PullRig : IAsyncDisposable
 
         public void RecordInput(Pod pod, PodInput input) => throw new NotSupportedException();
 
-        public void Failed(Pod pod, int container, int exitCode, string lastLine) => throw new NotSupportedException();
+        public void Failed(Pod pod, PodInput.Exited exit, string lastLine) => throw new NotSupportedException();
 
         public void Killing(Pod pod, string container) => throw new NotSupportedException();
 

@@ -1,4 +1,6 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using static ControlPlane.Tests.Agent.TestAgent;
 
@@ -33,5 +35,10 @@ public sealed class ProcessCgroupTests
             }));
         var end = State(await agent.UntilAsync("p", "Failed")).At("terminated");
         Assert.Equal(("OOMKilled", "growing\n"), (end.Text("reason"), end.Text("message")));
+        await Eventually.UntilAsync(
+            () => Messages().Any(text => text.StartsWith("Container main ran out of memory, with a limit of 20Mi")),
+            () => string.Join('\n', Messages()));
+
+        IEnumerable<string> Messages() => agent.Api.All<Event>().Select(happened => happened.Message ?? "");
     }
 }
