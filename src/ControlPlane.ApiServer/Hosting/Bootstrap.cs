@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PriorityClasses;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
@@ -22,8 +23,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.ApiServer.Hosting;
 
 /// <summary>
-/// Creates the objects that every cluster has: system namespaces and priority classes, the default StorageClass and
-/// roles, and the servers' endpoints. Every server runs it at startup.
+/// Creates the objects that every cluster has: system namespaces and priority classes, the default StorageClass, queue
+/// and roles, and the servers' endpoints. Every server runs it at startup.
 /// </summary>
 internal sealed partial class Bootstrap(
     ApiPipeline pipeline, Func<string> advertisedAddress, RangeSettings ranges, ILogger logger)
@@ -57,6 +58,7 @@ internal sealed partial class Bootstrap(
                 await EnsurePriorityAsync("system-cluster-critical", 2_000_000_000, cancellationToken);
                 await EnsureAsync(
                     new(StorageClass.Resource, null, "local"), StorageClassDocument, cancellationToken);
+                await EnsureAsync(new(Queue.Resource, null, Queue.DefaultName), QueueDocument, cancellationToken);
                 await RoleBootstrap.RunAsync(pipeline.Context, cancellationToken);
                 await PublishRangesAsync(cancellationToken);
                 await PublishAddressAsync(cancellationToken);
@@ -75,6 +77,15 @@ internal sealed partial class Bootstrap(
     /// <summary>Keeps the servers' endpoints current until canceled. Call it after <see cref="RunAsync"/>.</summary>
     public Task MaintainEndpointsAsync(CancellationToken cancellationToken) =>
         _endpoints?.RunAsync(cancellationToken) ?? Task.CompletedTask;
+
+    // The queue also works without its object, but then no list shows its share.
+    private static JsonObject QueueDocument() => new()
+    {
+        ["apiVersion"] = Queue.Resource.Kind.ApiVersion,
+        ["kind"] = "Queue",
+        ["metadata"] = new JsonObject { ["name"] = Queue.DefaultName },
+        ["spec"] = new JsonObject { ["tier"] = "standard", ["weight"] = 1 },
+    };
 
     private Task EnsurePriorityAsync(string name, long value, CancellationToken cancellationToken) =>
         EnsureAsync(new(PriorityClass.Resource, null, name), () => PriorityDocument(name, value), cancellationToken);

@@ -17,18 +17,18 @@ internal static class DevQueues
         ("production", """{"tier":"production"}"""),
         ("staging", """{"tier":"standard","weight":2}"""),
         ("development", """{"tier":"standard","weight":1}"""),
-        (Queue.DefaultName, """{"tier":"standard","weight":1}"""),
     ];
 
     /// <summary>
-    /// Creates the queues, unless the cluster already has one. A failure is logged and does not abort startup, because
-    /// pods also run without queues.
+    /// Creates the queues, unless the cluster has any but the default one. A failure is logged and does not abort
+    /// startup, because pods also run without queues.
     /// </summary>
     public static async Task EnsureAsync(IResourceClient client, ConsoleLog log, CancellationToken cancellationToken)
     {
         try
         {
-            if ((await client.ListAsync(Queue.Resource, ListQuery.All, cancellationToken)).Items.Count > 0) return;
+            var existing = await client.ListAsync(Queue.Resource, ListQuery.All, cancellationToken);
+            if (existing.Items.Any(queue => queue.Name != Queue.DefaultName)) return;
             foreach (var (name, spec) in Queues)
             {
                 var json = $$$"""{"metadata":{"name":"{{{name}}}"},"spec":{{{spec}}}}""";
