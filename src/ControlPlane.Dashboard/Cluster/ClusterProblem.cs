@@ -22,8 +22,23 @@ public sealed record ClusterProblem(
     /// <summary>The tier of its namespace's queue.</summary>
     public ProblemTier Tier { get; init; }
 
-    /// <summary>The plug-in's name, if <see cref="About"/> is the Secret that stores one.</summary>
-    public string? Plugin { get; init; }
+    /// <summary>
+    /// The name of what has no object of its own, such as <c>plugin/web</c> or <c>server/s1</c>. Whoever may get
+    /// <see cref="About"/> may see the problem.
+    /// </summary>
+    public string? Subject { get; init; }
+
+    /// <summary>Whether a host, a service or the API is unavailable, rather than impaired.</summary>
+    public bool IsDown => Rank <= ProblemRank.ServiceDown;
+
+    /// <summary>
+    /// Whether it only waits its turn, which outside production is what queues are for. A service without a ready pod
+    /// is down in any tier.
+    /// </summary>
+    public bool IsQueued => WaitsForCapacity && Tier > ProblemTier.Production && !IsDown;
+
+    /// <summary>Whether no change to the workload can help, as when its node is lost.</summary>
+    public bool IsCausedByNode { get; init; }
 
     /// <summary>Whether a container has run, so that there is a log to read.</summary>
     public bool HasLogs { get; init; }
@@ -51,6 +66,9 @@ public enum ProblemRank
     WritesRejected,
     ServiceDown,
     ServicePartlyDown,
+    CertificateFailed,
+    BackupFailed,
     JobFailed,
     Waiting,
+    AtRisk,
 }

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
@@ -32,11 +33,13 @@ public sealed class ClusterSnapshot
     /// <param name="items">The objects of all watched kinds.</param>
     /// <param name="webhooks">The webhooks that are failing. Null for none.</param>
     /// <param name="may">The viewer's permissions. Null for all.</param>
+    /// <param name="serverProblems">The problems that no watched object shows. Null for none.</param>
     public ClusterSnapshot(
         IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks = null,
-        Func<DashboardPermission, bool>? may = null)
+        Func<DashboardPermission, bool>? may = null, IReadOnlyList<ClusterProblem>? serverProblems = null)
     {
         Now = now;
+        ServerProblems = serverProblems ?? [];
         FailingWebhooks = webhooks ?? [];
         May = may ?? (_ => true);
         var nodes = new List<Node>();
@@ -51,7 +54,7 @@ public sealed class ClusterSnapshot
             }
 
             // These are watched only to detect problems.
-            if (item.Pod is null && item.View is EndpointSlice or PluginView)
+            if (item.Pod is null && item.View is EndpointSlice or PluginView or VolumeBackup)
             {
                 _hidden.Add(item);
                 continue;
@@ -101,7 +104,7 @@ public sealed class ClusterSnapshot
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
 
-    /// <summary>All objects except events, EndpointSlices and plug-ins.</summary>
+    /// <summary>All objects except events, EndpointSlices, plug-ins and backups.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
 
     /// <summary>Decides which buttons the viewer is offered.</summary>
@@ -109,6 +112,9 @@ public sealed class ClusterSnapshot
 
     /// <summary>Not filtered by permissions. Show one only if its configuration is in this snapshot.</summary>
     internal IReadOnlyList<FailingWebhook> FailingWebhooks { get; }
+
+    /// <summary>Not filtered by permissions.</summary>
+    internal IReadOnlyList<ClusterProblem> ServerProblems { get; }
 
     /// <summary>The objects that belong to no workload, such as Services, claims and plug-ins.</summary>
     internal IEnumerable<ClusterItem> Supporting => _supporting.Concat(_hidden);
@@ -125,7 +131,7 @@ public sealed class ClusterSnapshot
     /// <param name="may">Called for every object, so it should cache its results.</param>
     public ClusterSnapshot Filter(Func<DashboardPermission, bool> may)
     {
-        return new(Items.Concat(_events).Concat(_hidden).Where(IsVisible), Now, FailingWebhooks, may)
+        return new(Items.Concat(_events).Concat(_hidden).Where(IsVisible), Now, FailingWebhooks, may, ServerProblems)
         {
             Revision = Revision,
         };

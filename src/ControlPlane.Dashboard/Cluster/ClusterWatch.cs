@@ -39,7 +39,9 @@ internal sealed class ClusterWatch
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _snapshotLock = new();
     private volatile FailingWebhook[] _webhooks = [];
+    private volatile ClusterProblem[] _serverProblems = [];
     private ClusterSnapshot? _snapshot;
+    private long _snapshotAt;
     private long _snapshotVersion = -1;
     private long _cooldownUntil;
     private long _version;
@@ -71,14 +73,17 @@ internal sealed class ClusterWatch
     /// Returns the latest snapshot, which may lag slightly while the cluster changes quickly. Returns the same instance
     /// if nothing has changed.
     /// </summary>
-    public ClusterSnapshot Snapshot()
+    /// <param name="ageMax">The age at which a snapshot is rebuilt even so. Null for none.</param>
+    public ClusterSnapshot Snapshot(TimeSpan? ageMax = null)
     {
         lock (_snapshotLock)
         {
             var version = Volatile.Read(ref _version);
             var start = Stopwatch.GetTimestamp();
-            if (_snapshot is not null && (version == _snapshotVersion || start < _cooldownUntil)) return _snapshot;
-            _snapshot = new(_items.Values, _time.GetUtcNow(), _webhooks);
+            var isCurrent = version == _snapshotVersion && !(_time.GetElapsedTime(_snapshotAt) > ageMax);
+            if (_snapshot is not null && (isCurrent || start < _cooldownUntil)) return _snapshot;
+            _snapshot = new(_items.Values, _time.GetUtcNow(), _webhooks, serverProblems: _serverProblems);
+            _snapshotAt = _time.GetTimestamp();
             _snapshotVersion = version;
             var cooldownMax = Stopwatch.Frequency * _items.Count / ObjectsPerCooldownSecond;
             _cooldownUntil = start + Math.Min(CooldownFactor * (Stopwatch.GetTimestamp() - start), cooldownMax);
@@ -119,10 +124,20 @@ internal sealed class ClusterWatch
                 Interlocked.Increment(ref _version);
             }
 
+            // Their start times are derived from the clock, and differ slightly at each reading.
+            var problems = _server.Problems.ToArray();
+            if (!problems.Select(WithoutStart).SequenceEqual(_serverProblems.Select(WithoutStart)))
+            {
+                _serverProblems = problems;
+                Interlocked.Increment(ref _version);
+            }
+
             _listed.TrySetResult();
             await Task.Delay(DiscoveryInterval, _time, stopping);
         }
     }
+
+    private static ClusterProblem WithoutStart(ClusterProblem problem) => problem with { Since = default };
 
     private async Task WatchKindAsync(WatchedKind kind, TaskCompletionSource listed, CancellationToken stopping)
     {

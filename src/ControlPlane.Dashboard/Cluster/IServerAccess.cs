@@ -9,6 +9,9 @@ public interface IServerAccess
     /// <summary>The admission webhooks whose last call from this server failed, in a stable order.</summary>
     IEnumerable<FailingWebhook> FailingWebhooks => [];
 
+    /// <summary>The problems of the servers and of the cluster's backups, in a stable order.</summary>
+    IEnumerable<ClusterProblem> Problems => [];
+
     /// <summary>Returns the user who wrote a revision, or null if unknown.</summary>
     string? WriterOf(long revision);
 }

@@ -62,7 +62,7 @@ internal static class PluginProblems
         ClusterProblem New(ProblemRank rank, string what, string reason, string output) =>
             new(head, rank, what, reason, output.Length > 0 ? output : null, $"controlplane plugin logs {name}", since)
             {
-                Plugin = name,
+                Subject = $"plugin/{name}",
             };
     }
 }

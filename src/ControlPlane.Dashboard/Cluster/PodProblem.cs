@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
 
@@ -10,13 +11,21 @@ namespace ControlPlane.Dashboard.Cluster;
 /// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
 internal sealed record PodProblem(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
 {
+    // A probe fails several times before its pod becomes unready.
+    private static readonly TimeSpan ProbeLeadMax = TimeSpan.FromMinutes(2);
+
+    /// <summary>Whether the pod, or its volume, is on a lost node.</summary>
+    public bool IsCausedByNode { get; init; }
+
     /// <summary>The pod, if it cannot be scheduled.</summary>
     public Pod? Unscheduled { get; init; }
 
     /// <param name="warnings">The pod's warning events, newest first.</param>
+    /// <param name="lostNode">The pod's node if it is not ready, or null.</param>
     /// <returns>Null if the pod is healthy, is starting or has succeeded.</returns>
-    public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings)
+    public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings, Node? lostNode = null)
     {
+        if (!pod.IsFinished && OfLostNode(pod, warnings, lostNode) is { } lost) return lost;
         var name = pod.Metadata.Name;
         var created = pod.Metadata.CreationTimestamp;
         var unready = pod.Status.Conditions.Find("Ready")?.LastTransitionTime ?? created;
@@ -41,9 +50,26 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
             return new("failed", reason.Length > 0 ? reason : "Its pod failed.", null, $"describe pod {name}", unready);
         }
 
-        return pod is { IsReady: false, IsFinished: false } && Find(warnings, "Unhealthy") is { } probe
+        // A probe that failed while the pod started does not explain why it is unready now.
+        var recent = warnings.Where(warning => ClusterSnapshot.TimeOf(warning) >= unready - ProbeLeadMax);
+        return pod is { IsReady: false, IsFinished: false } && Find(recent, "Unhealthy") is { } probe
             ? new("is not ready", probe, null, $"logs {name}", unready)
             : null;
+    }
+
+    // What a lost node last reported of its pods is out of date.
+    private static PodProblem? OfLostNode(Pod pod, IEnumerable<Event> warnings, Node? node)
+    {
+        var step = $"describe pod {pod.Metadata.Name}";
+        var since = node?.Status.Conditions.Find("Ready")?.LastTransitionTime ?? pod.Metadata.CreationTimestamp;
+        if ((node is not null || !pod.IsBound) && Find(warnings, "VolumeNodeLost") is { } advice)
+        {
+            return new("has its volume on a lost node", advice, null, step, since) { IsCausedByNode = true };
+        }
+
+        if (node is null) return null;
+        var reason = $"Its pod is on node {node.Metadata.Name}, which is not ready.";
+        return new("is on a lost node", reason, null, step, since) { IsCausedByNode = true };
     }
 
     private static PodProblem? OfContainer(Pod pod, ContainerStatus status, IEnumerable<Event> warnings)

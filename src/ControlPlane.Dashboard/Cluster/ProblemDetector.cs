@@ -1,11 +1,13 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
@@ -24,22 +26,40 @@ internal static class ProblemDetector
     // Rejected pod creates are reported only by events, and older ones have probably been resolved.
     private static readonly TimeSpan FailedCreateAgeMax = TimeSpan.FromMinutes(20);
 
-    /// <returns>The problems: those of the whole cluster, then by tier, then by severity, then newest first.</returns>
+    /// <returns>
+    /// The problems: first what is down, then the others. In each part, production comes first, then the cluster, then
+    /// the other tiers. The rest of the order is by severity, then newest first.
+    /// </returns>
     public static ImmutableArray<ClusterProblem> Of(ClusterSnapshot cluster)
     {
-        var ofWorkloads = cluster.Workloads.Select(workload => OfWorkload(cluster, workload)).OfType<ClusterProblem>()
-            .ToList();
+        var lostNodes = cluster.Nodes.Where(node => !node.IsReady).ToList();
+        var lostByName = lostNodes.DistinctBy(node => node.Metadata.Name).ToDictionary(node => node.Metadata.Name);
+        var ofWorkloads = cluster.Workloads.Select(workload => OfWorkload(cluster, workload, lostByName))
+            .OfType<ClusterProblem>().ToList();
         var services = new ServiceProblems(cluster);
+        IEnumerable<ClusterProblem> problems =
+        [
+            .. lostNodes.Select(node => OfNode(cluster, node)),
+            .. cluster.ServerProblems.Where(problem => cluster.May(DashboardPermission.On("get", problem.About))),
+            .. ofWorkloads,
+            .. services.Find(ofWorkloads),
+            .. ClaimProblems.Of(cluster),
+            .. WebhookProblems.Of(cluster, services),
+            .. PluginProblems.Of(cluster),
+            .. CertificateProblems.Of(cluster),
+            .. BackupProblems.Of(cluster),
+            .. SpreadProblems.Of(cluster).ExceptBy(ofWorkloads.Select(one => one.About), one => one.About),
+        ];
         var queues = cluster.Queues.DistinctBy(item => item.Key.Name)
             .ToDictionary(item => item.Key.Name, item => ((Queue)item.View).Spec);
         return
         [
-            .. cluster.Nodes.Where(node => !node.IsReady).Select(node => OfNode(cluster, node)).Concat(ofWorkloads)
-                .Concat(services.Find(ofWorkloads)).Concat(ClaimProblems.Of(cluster))
-                .Concat(WebhookProblems.Of(cluster, services)).Concat(PluginProblems.Of(cluster))
-                .Select(problem => problem.About.Namespace is { } place && problem.Plugin is null
+            .. problems
+                .Select(problem => problem.About.Namespace is { } place && problem.Subject is null
                     ? problem with { Tier = TierOf(cluster.QueueOf(place), queues) } : problem)
-                .OrderBy(problem => problem.Tier).ThenBy(problem => problem.Rank)
+                .OrderByDescending(problem => problem.IsDown)
+                .ThenByDescending(problem => problem.Tier == ProblemTier.Production)
+                .ThenBy(problem => problem.Tier).ThenBy(problem => problem.Rank)
                 .ThenByDescending(problem => problem.Since)
                 .ThenBy(problem => problem.About.Name, StringComparer.Ordinal),
         ];
@@ -73,10 +93,14 @@ internal static class ProblemDetector
             null, $"kubectl describe node {name}", ready?.LastTransitionTime ?? node.Metadata.CreationTimestamp);
     }
 
-    private static ClusterProblem? OfWorkload(ClusterSnapshot cluster, WorkItem workload)
+    private static ClusterProblem? OfWorkload(
+        ClusterSnapshot cluster, WorkItem workload, Dictionary<string, Node> lostNodes)
     {
         var view = workload.Item.View;
-        var pods = ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready));
+
+        // A StatefulSet's pod on a lost node stays terminating, and has no successor until the node returns.
+        var pods = ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready
+            || (pod.NodeName is not null && view is StatefulSet && lostNodes.ContainsKey(pod.NodeName))));
         if (view is CustomView custom)
         {
             // Its children get their own cards.
@@ -113,19 +137,34 @@ internal static class ProblemDetector
         }
 
         if (view is Job { IsComplete: true }) return null;
-        var isFailedJob = view is Job { IsFailed: true };
+        var (done, wanted) = workload.Progress;
         var problems = pods
-            // A long-running workload replaces failed pods, such as evicted ones, so ignore them once it is at full
-            // strength.
-            .Where(pod => !pod.IsFinished || view is Job or Pod || workload.Progress.Done < workload.Progress.Wanted)
-            .Select(pod => PodProblem.Of(pod, cluster.WarningsAbout(pod.Metadata.Uid))).OfType<PodProblem>().ToList();
+            // A long-running workload replaces failed and lost pods, so ignore them once it is at full strength.
+            .Where(pod => !IsReplaceable(pod) || view is Job or Pod || done < wanted)
+            .Select(pod => PodProblem.Of(pod, cluster.WarningsAbout(pod.Metadata.Uid), LostNodeOf(pod)))
+            .OfType<PodProblem>().ToList();
+
+        // The node's own problem covers the pods that a DaemonSet has there.
+        if (view is DaemonSet) problems.RemoveAll(problem => problem.IsCausedByNode);
+        return OfPods(cluster, workload, view, problems);
+
+        Node? LostNodeOf(Pod pod) => lostNodes.GetValueOrDefault(pod.Spec.NodeName ?? "");
+
+        bool IsReplaceable(Pod pod) => pod.IsFinished || LostNodeOf(pod) is not null;
+    }
+
+    /// <param name="current">The workload itself, or its latest Job.</param>
+    private static ClusterProblem? OfPods(
+        ClusterSnapshot cluster, WorkItem workload, IResource current, List<PodProblem> problems)
+    {
         var worst = problems.GroupBy(problem => (problem.What, problem.Reason)).MaxBy(group => group.Count())
             ?.MaxBy(one => one.Since);
-        if (isFailedJob) return OfFailedJob(workload, (Job)view, worst);
+        if (current is Job { IsFailed: true } failed) return OfFailedJob(workload, failed, worst);
         if (worst is null) return OfFailedCreate(cluster, workload);
         var since = problems.Where(problem => problem.What == worst.What).Min(problem => problem.Since);
         return New(workload, RankOf(workload, worst), worst.What, worst.Reason, worst.Output, worst.Step, since) with
         {
+            IsCausedByNode = worst.IsCausedByNode,
             WaitsForCapacity = worst.Unscheduled is { } pod && problems.TrueForAll(one => one.Unscheduled is not null)
                 && worst.Reason.Contains("Insufficient ", StringComparison.Ordinal) && FitsEmptyNode(cluster, pod),
         };
@@ -198,7 +237,9 @@ internal static class ProblemDetector
             return pod?.What == "failed" ? ProblemRank.JobFailed : ProblemRank.Waiting;
         }
 
-        return workload.Progress.Done == 0 ? ProblemRank.ServiceDown : ProblemRank.ServicePartlyDown;
+        // While a rollout fails, the pods of the old revision still serve.
+        var readyCount = (workload.Item.View as Deployment)?.Status.ReadyReplicas ?? workload.Progress.Done;
+        return readyCount == 0 ? ProblemRank.ServiceDown : ProblemRank.ServicePartlyDown;
     }
 
     private static ClusterProblem New(WorkItem workload, ProblemRank rank, string what, string reason, string? output,

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -15,6 +16,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 
@@ -28,7 +30,8 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
     [
         Of<Node>(), Of<Pod>(), Of<Event>(), Of<Queue>(), Of<Deployment>(), Of<ReplicaSet>(), Of<StatefulSet>(),
         Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(), Of<Service>(), Of<EndpointSlice>(),
-        Of<PersistentVolumeClaim>(), Of<StorageClass>(), Of<Workflow>(), Of<WorkflowRun>(),
+        Of<PersistentVolumeClaim>(), Of<StorageClass>(), Of<Workflow>(), Of<WorkflowRun>(), Of<IngressView>(),
+        Of<VolumeBackup>(),
         .. WebhookView.Resources.Select(kind => new WatchedKind(kind, item => new(item, WebhookView.Of(item)))),
         new(Secret.Resource, item => new(item, PluginView.Of(item))) { Query = PluginView.Heads },
     ];
@@ -38,7 +41,7 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
 
     /// <summary>Returns whether objects of a kind are neither workloads nor parts of one.</summary>
     public static bool IsSupporting(IResource view) =>
-        view is Service or PersistentVolumeClaim or StorageClass or WebhookView;
+        view is Service or PersistentVolumeClaim or StorageClass or IngressView or WebhookView;
 
     /// <summary>Returns the built-in kinds that the pages use, and the first version of each custom kind.</summary>
     public static IEnumerable<WatchedKind> Among(ResourceRegistry kinds) => BuiltIn.Concat(kinds.All

@@ -1,8 +1,12 @@
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
+using ControlPlane.Server.Backups;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Hosting;
@@ -28,7 +32,43 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
         new FailingWebhook(
             failure.Id.Configuration, failure.Id.Revision, failure.Id.Name, failure.Cause, failure.Since));
 
+    public IEnumerable<ClusterProblem> Problems =>
+        store.Members.Select(ProblemOf).Append(BackupProblem()).OfType<ClusterProblem>();
+
     public string? WriterOf(long revision) => api.WriterOf(revision);
+
+    // A learner that has never started is still being set up.
+    private static ClusterProblem? ProblemOf(MemberStatus member)
+    {
+        var subject = $"server/{member.Name}";
+        var about = new ResourceKey(Node.Resource, null, subject);
+        if (member is { HasStarted: true, UnreachableSince: { } since })
+        {
+            var reason = $"It does not respond at {member.PeerAddress}. The cluster needs a majority of its servers.";
+            return new(about, ProblemRank.NodeLost, "is unreachable", reason, null, "controlplane doctor", since)
+            {
+                Subject = subject,
+            };
+        }
+
+        if (!member.IsDiskFull) return null;
+        return new(about, ProblemRank.NodeLost, "has a full disk", "It cannot write its log until space is freed.",
+            null, "controlplane doctor", TimeProvider.System.GetUtcNow())
+        {
+            Subject = subject,
+        };
+    }
+
+    private ClusterProblem? BackupProblem()
+    {
+        var key = BackupScheduler.StatusKey;
+        if (api.FindLocally(key).TextOrNull("data", "lastError") is not { } error) return null;
+        return new(key, ProblemRank.BackupFailed, "is failing", error, null, "controlplane doctor",
+            TimeProvider.System.GetUtcNow())
+        {
+            Subject = "the cluster's backup",
+        };
+    }
 
     private static string ExpiryOf(string pem)
     {

@@ -8,7 +8,10 @@ namespace ControlPlane.Doctor;
 internal static class ClusterChecks
 {
     public static readonly DoctorCheck[] All =
-        [Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, DoctorCheck.Images, Backup, Settings];
+    [
+        Quorum, Nodes, Kernel, Clock, Disks, Certificates, Versions, Network, DoctorCheck.Images, Backup, Settings,
+        Replicas,
+    ];
 
     private const double SkewSecondsMax = 2, SecondsPerDay = 86_400;
 

@@ -56,9 +56,12 @@ internal static class DoctorCommand
 
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
                 ClusterSurvey.ReadAsync(cluster.Connection, cancellationToken));
+            var replicas = survey.HasLeader
+                ? await ReplicaCheck.RunAsync(cluster.Client, cancellationToken)
+                : [new(DoctorCheck.Replicas, IsError: false, "not checked without a leader", "restore the quorum")];
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Membership.Members.Count}, nodes: {survey.Nodes.Count})",
-                ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow())]);
+                ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow()), .. replicas]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {

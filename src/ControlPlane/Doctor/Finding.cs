@@ -15,6 +15,7 @@ internal enum DoctorCheck
     Images,
     Backup,
     Settings,
+    Replicas,
 }
 
 /// <summary>A problem and its remedy.</summary>

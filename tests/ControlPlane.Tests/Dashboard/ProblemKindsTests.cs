@@ -140,7 +140,7 @@ public sealed class ProblemKindsTests
             $"labels: {{{PluginArchive.Label}: p}}, "
                 + $"annotations: {state.ToPatch().Object("metadata", "annotations")!.ToJsonString()}");
         var problem = Assert.Single(Cluster.Problems);
-        Assert.Equal(("p", "boom", began), (problem.Plugin, problem.Output, problem.Since));
+        Assert.Equal(("plugin/p", "boom", began), (problem.Subject, problem.Output, problem.Since));
     }
 
     [Fact]
@@ -153,13 +153,16 @@ public sealed class ProblemKindsTests
     }
 
     [Fact]
-    public void Production_comes_first_and_pods_that_fit_an_empty_node_only_wait()
+    public void What_is_down_comes_first_then_production_and_pods_that_fit_an_empty_node_only_wait()
     {
         Add("Queue", "top", "spec: {tier: production}");
         Add("Queue", "shop", "spec: {parent: top}");
         Add("Namespace", "shop", "spec: {}", "labels: {controlplane.dev/queue: shop}");
         Add("Node", "n", "status: {allocatable: {cpu: '4'}, conditions: [{type: Ready, status: 'True'}]}");
         Add("Service", "dev/down", "spec: {selector: {app: none}}");
+        Add("Node", "lost", "status: {conditions: [{type: Ready, status: Unknown}]}");
+        Add("Service", "shop/shop", "spec: {selector: {app: none}}");
+        Add("Job", "dev/test", "status: {conditions: [{type: Failed, status: 'True'}]}");
         Add("Job", "shop/report", "status: {conditions: [{type: Failed, status: 'True'}]}");
         foreach (var cpu in (int[])[2, 8])
         {
@@ -168,8 +171,108 @@ public sealed class ProblemKindsTests
         }
 
         Assert.Equal(
-            [("report", false), ("down", false), ("cpu-2", true), ("cpu-8", false)],
-            Cluster.Problems.Select(problem => (problem.About.Name, problem.WaitsForCapacity)));
+            ["shop", "lost", "down", "report", "test", "cpu-2", "cpu-8"],
+            Cluster.Problems.Select(problem => problem.About.Name));
+        Assert.Equal("cpu-2", Cluster.Problems.Single(problem => problem.WaitsForCapacity).About.Name);
+    }
+
+    [Theory]
+    [InlineData("labels: {}")]
+    [InlineData("deletionTimestamp: '2026-01-01T01:00:00Z'")]
+    public async Task A_database_on_a_lost_node_is_down_for_that_reason(string metadata)
+    {
+        Add("Node", "n", "status: {conditions: [{type: Ready, status: Unknown}]}");
+        var set = Add("StatefulSet", "ns/db", "spec: {replicas: 1}");
+        var pod = Add("Pod", "ns/db-0", "spec: {nodeName: 'n'}, status: {phase: Running}",
+            $"{OwnedBy(set)}, {metadata}");
+        Add("Event", "ns/start",
+            $"type: Warning, reason: Unhealthy, message: refused, involvedObject: {{uid: {pod.Uid}}}");
+        Assert.Equal("Its pod is on node n, which is not ready.", Database().Reason);
+
+        Add("Event", "ns/advice",
+            $"type: Warning, reason: VolumeNodeLost, message: restore it, involvedObject: {{uid: {pod.Uid}}}");
+        Assert.Equal(("has its volume on a lost node", "restore it"), (Database().What, Database().Reason));
+        Assert.True(Database() is { IsDown: true, IsCausedByNode: true });
+        await using var services = new ServiceCollection().BuildServiceProvider();
+        var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
+            new("problem-list", typeof(ProblemList)), Cluster, PageView.Find("/", KindTable.Served)!);
+        Assert.Matches("(?s)<article.*statefulset/db.*restore it", html);
+
+        ClusterProblem Database() => Cluster.Problems.Single(problem => problem.About == set.Key);
+    }
+
+    [Fact]
+    public void A_probe_that_failed_at_the_start_does_not_explain_a_later_problem()
+    {
+        var pod = Add("Pod", "ns/p", "status: {phase: Running, conditions: "
+            + "[{type: Ready, status: 'False', lastTransitionTime: '2026-01-01T00:30:00Z'}]}");
+        var probe = $"type: Warning, reason: Unhealthy, involvedObject: {{uid: {pod.Uid}}}";
+        Add("Event", "ns/old", $"{probe}, message: starting, lastTimestamp: '2026-01-01T00:00:05Z'");
+        AssertProblems();
+        Add("Event", "ns/new", $"{probe}, message: timeout, lastTimestamp: '2026-01-01T00:29:59Z'");
+        AssertProblems("p is not ready: timeout");
+    }
+
+    [Theory]
+    [InlineData("spec: {}", "1", "", "kubectl -n ns rollout restart statefulset/web")]
+    [InlineData("spec: {}", "1", ", volumes: [{name: v, persistentVolumeClaim: {claimName: data-$POD}}]",
+        "controlplane volume move -n ns data-web-0 --node other")]
+    [InlineData("spec: {}", "1", ", volumes: [{name: v, persistentVolumeClaim: {claimName: shared}}]", null)]
+    [InlineData("spec: {}", "1", ", nodeSelector: {disk: ssd}", null)]
+    [InlineData("spec: {}", "3", "", null)]
+    [InlineData("spec: {unschedulable: true}", "1", "", null)]
+    [InlineData("spec: {taints: [{key: gpu, effect: NoSchedule}]}", "1", "", null)]
+    public void Replicas_on_one_node_are_a_problem_if_another_could_take_one(
+        string other, string cpu, string more, string? cure)
+    {
+        const string Status = "status: {allocatable: {cpu: '2'}, conditions: [{type: Ready, status: 'True'}]}";
+        Add("Node", "n", Status);
+        Add("Node", "other", $"{other}, {Status}");
+        Add("StorageClass", "local", "provisioner: controlplane.dev/local");
+        Add("PersistentVolumeClaim", "ns/data-web-0", "spec: {storageClassName: local}, status: {phase: Bound}");
+        var set = Add("StatefulSet", "ns/web", "spec: {replicas: 2}, status: {readyReplicas: 2}");
+        foreach (var name in (string[])["web-0", "web-1"])
+        {
+            var container = $"containers: [{{resources: {{requests: {{cpu: '{cpu}'}}}}}}]";
+            Add("Pod", $"ns/{name}", $"spec: {{nodeName: 'n', {container}{more.Replace("$POD", name)}}}, {Ready}",
+                OwnedBy(set));
+        }
+
+        Assert.Equal(cure, Cluster.Problems.SingleOrDefault()?.Command);
+    }
+
+    [Fact]
+    public void A_claim_is_a_problem_until_a_backup_succeeds_again()
+    {
+        Add("PersistentVolumeClaim", "ns/data", "status: {phase: Bound}");
+        AddBackup(1, "phase: Succeeded");
+        AssertProblems();
+        AddBackup(2, "phase: Failed, message: access denied");
+        Add("VolumeBackup", "ns/running", "spec: {claim: data}, status: {phase: Running, message: copying}");
+        AssertProblems("data cannot be backed up: access denied");
+        Assert.Empty(Cluster.Filter(permission => permission.Resource.Plural != "volumebackups").Problems);
+        AddBackup(3, "phase: Succeeded");
+        AssertProblems();
+
+        void AddBackup(int day, string status) => Add("VolumeBackup", $"ns/b{day}",
+            $"spec: {{claim: data}}, status: {{{status}, completionTime: '2026-01-0{day}T01:00:00Z'}}");
+    }
+
+    [Fact]
+    public void An_ingress_is_a_problem_until_the_host_that_failed_has_its_certificate()
+    {
+        var ingress = Add("Ingress", "ns/shop", "spec: {}");
+        AddEvent(60, "Warning", "CertificateFailed", "no certificate for removed.test: NXDOMAIN");
+        AssertProblems();
+        AddEvent(3, "Warning", "CertificateFailed", "no certificate for a.test: CAA");
+        AddEvent(2, "Normal", "CertificateIssued", "www.a.test has a certificate");
+        AssertProblems("shop cannot get a certificate: no certificate for a.test: CAA");
+        AddEvent(1, "Normal", "CertificateIssued", "a.test has a certificate");
+        AssertProblems();
+
+        void AddEvent(int minutesAgo, string type, string reason, string message) => Add("Event", $"ns/e{minutesAgo}",
+            $"type: {type}, reason: {reason}, message: '{message}', involvedObject: {{uid: {ingress.Uid}}}, "
+            + $"lastTimestamp: '{Timestamps.Format(DateTimeOffset.UtcNow.AddMinutes(-minutesAgo))}'");
     }
 
     [Fact]
@@ -216,6 +319,9 @@ public sealed class ProblemKindsTests
 
         string? Undo() => ObjectActions.Of(web, Cluster, default).FirstOrDefault(one => one.Name == "undo")?.Command;
     }
+
+    private static string OwnedBy(ResourceObject owner) =>
+        $"ownerReferences: [{{kind: {owner.Resource.Kind.Kind}, uid: {owner.Uid}, controller: true}}]";
 
     private void AssertProblems(params string[] expected) => Assert.Equal(
         expected, Cluster.Problems.Select(problem => $"{problem.About.Name} {problem.What}: {problem.Reason}"));

@@ -1,0 +1,81 @@
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.StorageClasses;
+
+namespace ControlPlane.Dashboard.Cluster;
+
+/// <summary>Finds the workloads whose replicas all run on one node, although another has room for one.</summary>
+internal static class SpreadProblems
+{
+    // Each one is compared with all nodes.
+    private const int WorkloadsMax = 100;
+
+    public static IEnumerable<ClusterProblem> Of(ClusterSnapshot cluster) => cluster.Workloads
+        .Where(IsOnOneNode).Take(WorkloadsMax).Select(workload => Diagnose(cluster, workload)).OfType<ClusterProblem>();
+
+    // A workload that is starting, rolling out or failing has either no problem yet, or a worse one.
+    private static bool IsOnOneNode(WorkItem workload)
+    {
+        if (workload.Item.View is not (Deployment or StatefulSet)) return false;
+        var (ready, wanted) = workload.Progress;
+        if (wanted < 2 || ready < wanted) return false;
+        var nodes = workload.PodItems.Select(pod => pod.NodeName).OfType<string>();
+        return nodes.Distinct().Take(2).Count() == 1;
+    }
+
+    private static ClusterProblem? Diagnose(ClusterSnapshot cluster, WorkItem workload)
+    {
+        var newest = workload.PodItems.Where(item => item.NodeName is not null).MaxBy(item => item.Created)!;
+        var pod = newest.Pod!;
+
+        // With rules of its own, a pod is where its author wants it.
+        if (!Spreading.AppliesTo(pod) || pod.Spec.Affinity is not null || IsPinned(workload)) return null;
+        var other = cluster.Nodes.FirstOrDefault(node => HasRoom(cluster, node, newest));
+        if (other is null || CureOf(cluster, workload, pod, other) is not { } cure) return null;
+        var reason = $"All {workload.Progress.Wanted} replicas run on {newest.NodeName}, so they fail with it. "
+            + $"{other.Metadata.Name} has room for one. Spreading needs the feature spread-replicas.";
+        return new ClusterProblem(workload.Item.Key, ProblemRank.AtRisk, "runs on a single node", reason, null, cure,
+            pod.Metadata.CreationTimestamp);
+    }
+
+    private static bool IsPinned(WorkItem workload)
+    {
+        var template = workload.Item.View is Deployment deployment
+            ? deployment.Spec.Template
+            : ((StatefulSet)workload.Item.View).Spec.Template;
+        return !string.IsNullOrEmpty(template.Spec.NodeName);
+    }
+
+    private static bool HasRoom(ClusterSnapshot cluster, Node node, ClusterItem replica)
+    {
+        if (node.Metadata.Name == replica.NodeName || !node.IsReady || node.Spec.Unschedulable) return false;
+        var spec = replica.Pod!.Spec;
+        var labels = node.Metadata.Labels;
+        var isSelected = spec.NodeSelector?.All(wanted => labels?.GetValueOrDefault(wanted.Key) == wanted.Value);
+        if (isSelected == false) return false;
+        if (!node.Spec.Taints.All(taint => spec.Tolerations.Any(one => one.Tolerates(taint)))) return false;
+        var use = cluster.UseOf(node);
+        return (use.Allocatable - use.Requested).Covers(replica.Requests);
+    }
+
+    // Returns null if the pod's volumes tie it to its node for good.
+    private static string? CureOf(ClusterSnapshot cluster, WorkItem workload, Pod pod, Node other)
+    {
+        var key = workload.Item.Key;
+        var claims = pod.Spec.Volumes.Select(one => one.PersistentVolumeClaim?.ClaimName).OfType<string>().ToList();
+        if (claims.Count == 0) return $"kubectl -n {key.Namespace} rollout restart {key.Resource.Singular}/{key.Name}";
+
+        // Only a StatefulSet's replica has a claim to itself.
+        if (claims is not [var claim]) return null;
+        if (!claim.EndsWith($"-{pod.Metadata.Name}", StringComparison.Ordinal)) return null;
+        var found = cluster.Find(new(PersistentVolumeClaim.Resource, key.Namespace, claim))?.View;
+        var className = (found as PersistentVolumeClaim)?.Spec.StorageClassName ?? "";
+        return cluster.Find(new(StorageClass.Resource, null, className))?.View
+            is StorageClass { Provisioner: StorageClass.Local }
+            ? $"controlplane volume move -n {key.Namespace} {claim} --node {other.Metadata.Name}"
+            : null;
+    }
+}

@@ -1,0 +1,30 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Dashboard.Cluster;
+
+namespace ControlPlane.Doctor;
+
+/// <summary>Names the workloads whose replicas share one node, as the dashboard's overview does.</summary>
+internal static class ReplicaCheck
+{
+    private static readonly string[] Kinds =
+        ["Node", "Pod", "Deployment", "ReplicaSet", "StatefulSet", "PersistentVolumeClaim", "StorageClass"];
+
+    public static async Task<IEnumerable<Finding>> RunAsync(IResourceClient client, CancellationToken cancellationToken)
+    {
+        var items = new List<ClusterItem>();
+        foreach (var kind in WatchedKind.Among(KindTable.Served).Where(one => Kinds.Contains(one.Resource.Kind.Kind)))
+        {
+            var list = await client.ListAsync(kind.Resource, ListQuery.All, cancellationToken);
+            items.AddRange(list.Items.Select(kind.Read));
+        }
+
+        return
+            from problem in new ClusterSnapshot(items, TimeProvider.System.GetUtcNow()).Problems
+            where problem.Rank == ProblemRank.AtRisk
+            let about = problem.About
+            select new Finding(DoctorCheck.Replicas, IsError: false,
+                $"{about.Resource.Singular} {about.Namespace}/{about.Name}: {problem.Reason}",
+                $"run: {problem.Command}");
+    }
+}
