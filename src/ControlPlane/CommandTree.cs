@@ -66,6 +66,7 @@ internal static class CommandTree
         root.Add(TokenCommand.Create(terminal));
         root.Add(UserCommand.Create(terminal));
         root.Add(FeatureCommand.Create(terminal));
+        root.Add(NotifyCommand.Create(terminal));
         root.Add(KeysCommand.Create(terminal));
         root.Add(MemberCommand.Create(terminal));
         root.Add(MoveLeaderCommand.Create(terminal));

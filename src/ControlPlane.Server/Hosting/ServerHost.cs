@@ -17,6 +17,7 @@ using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Notifications;
 using ControlPlane.Server.Security;
 using ControlPlane.Server.Volumes;
 using ControlPlane.Tooling.Messages;
@@ -54,6 +55,8 @@ internal sealed class ServerHost : IAsyncDisposable
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
+        var access = new ServerAccess(api, opened.Store, identity);
+        others.Add(context => new NotificationController(context, access, () => api.Kinds));
         var volumeMetrics = new VolumeBackupMetrics(api.Metrics);
         others.Add(context => new VolumeCopyController(context, api, backups, backupOwners, volumeMetrics));
         if (opened.Member is { } member)

@@ -81,6 +81,8 @@ internal static class ReservedNames
         new(ConfigMap.Resource, "controlplane-backup", "the status of backups"),
         new(ConfigMap.Resource, "controlplane-backup-owner", "the ID of the backups that this cluster may delete"),
         new(Secret.Resource, "controlplane-backup", "the destination and keys of backups"),
+        new(Secret.Resource, "controlplane-notifications", "the webhook to which problems are posted"),
+        new(ConfigMap.Resource, "controlplane-notifications", "the problems that were posted"),
         new(ConfigMap.Resource, "extension-apiserver-authentication", "the CAs that aggregated APIs trust"),
         new(ConfigMap.Resource, "user-HASH", "a user, whose tokens are bound to it"),
         new(Secret.Resource, "plugin.*", "code that runs on the servers") { Type = "controlplane.dev/plugin" },

@@ -1,0 +1,52 @@
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Http;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Server.Notifications;
+
+/// <summary>Watches the cluster's problems during one leadership term, while a webhook is set.</summary>
+/// <param name="kinds">Returns the kinds that are currently served.</param>
+internal sealed class NotificationController(
+    ControllerContext context, IServerAccess server, Func<ResourceRegistry> kinds) : IController
+{
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+
+    // Some problems end by the passing of time, without a change to any object.
+    private static readonly TimeSpan SnapshotAgeMax = TimeSpan.FromMinutes(1);
+
+    private readonly Informer _secrets = context.Informers.For(Secret.Resource);
+
+    public string Name => "notifications";
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        await using var tasks = new TaskSupervisor(context.Logger, context.Time);
+        tasks.Every(Name, CheckInterval, ServeTargetAsync);
+        await Task.Delay(Timeout.InfiniteTimeSpan, stop);
+    }
+
+    private NotificationTarget? FindTarget() => NotificationTarget.Of(
+        _secrets.Cache.Get(NotificationTarget.Key.Namespace, NotificationTarget.Key.Name)?.As<Secret>());
+
+    // Returns when the target changes.
+    private async Task ServeTargetAsync(CancellationToken stop)
+    {
+        if (FindTarget() is not { } target) return;
+        var trust = ClientTls.Of(new() { Servers = [target.Url] });
+        using var http = new HttpMessageInvoker(HttpHandlers.Create(trust, HttpHandlers.ProxyFor(target.Url)));
+        var notifier = await Notifier.ResumeAsync(target, context.Client, http, context.Time, context.Logger, stop);
+
+        await using var watches = new TaskSupervisor(context.Logger, context.Time);
+        var cluster = new ClusterWatch(context.Client, kinds, server, context.Time, watches);
+        await cluster.WhenListedAsync(stop);
+        while (FindTarget() == target)
+        {
+            await notifier.NotifyAsync(cluster.Snapshot(SnapshotAgeMax).Problems, stop);
+            await Task.Delay(CheckInterval, context.Time, stop);
+        }
+    }
+}

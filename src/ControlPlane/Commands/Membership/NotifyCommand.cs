@@ -1,0 +1,156 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Patches;
+using ControlPlane.Cli;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+using ControlPlane.Server.Notifications;
+using ControlPlane.Tooling.Messages;
+
+namespace ControlPlane.Commands.Membership;
+
+/// <summary><c>controlplane notify</c>: sets the webhook to which the leader posts problems.</summary>
+internal static class NotifyCommand
+{
+    private const int NameLengthMax = 63;
+
+    private static readonly TimeSpan FirstPostTimeout = TimeSpan.FromSeconds(30);
+
+    public static Command Create(Terminal terminal) =>
+        new("notify", "Post outages, failed backups and failed certificates to a webhook in Slack's format.")
+        {
+            Set(terminal),
+            Status(terminal),
+            Off(terminal),
+        };
+
+    private static Command Set(Terminal terminal)
+    {
+        var url = new Argument<string>("URL") { Description = "The webhook, or - to read it from standard input." };
+        var name = new Option<string?>("--name") { Description = "The cluster's name in messages", HelpName = "NAME" };
+        var command = new CommandWithExamples("set", "Set the webhook, and wait until it has accepted a test message.",
+            "controlplane notify set - --name production < webhook-url.txt")
+        {
+            url, name,
+        };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, stop) =>
+        {
+            var text = parsed.GetValue(url) == "-" ? await terminal.In.ReadLineAsync(stop) : parsed.GetValue(url);
+            var document = SecretOf(text?.Trim() ?? "", parsed.GetValue(name) ?? "");
+            using var cluster = options.Connect(parsed, terminal);
+            var query = new WriteQuery(NotificationTarget.Key.Name) { Force = true };
+            var stored = await cluster.Client.PatchAsync(
+                NotificationTarget.Key, null, PatchKind.Apply, JsonBytes.Of(document), query, stop);
+
+            var target = NotificationTarget.Of(stored.As<Secret>())!;
+            var status = await Poll.UntilAsync(
+                () => FindStatusAsync(cluster.Client, target, stop), found => found is not null,
+                TimeSpan.FromMilliseconds(200), FirstPostTimeout, TimeProvider.System, stop);
+            RequirePosted(status);
+            terminal.Out.WriteLine($"{target.Url.Authority} accepted a test message; notifications are on");
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static Command Status(Terminal terminal)
+    {
+        var command = new CommandWithExamples("status",
+            "Show the webhook's host and the open problems. Exits with 1 if posting fails.",
+            "controlplane notify status");
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, stop) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var secret = await cluster.Client.FindAsync<Secret>(NotificationTarget.Key, stop);
+            if (NotificationTarget.Of(secret) is not { } target)
+            {
+                terminal.Out.WriteLine("notifications are off; turn them on with: controlplane notify set URL");
+                return ExitCode.Success;
+            }
+
+            var status = RequirePosted(await FindStatusAsync(cluster.Client, target, stop));
+            var postedAt = status.GetValueOrDefault(NotificationStatus.PostedKey);
+            terminal.Out.WriteLine($"notifications go to {target.Url.Authority}; the last was posted at {postedAt}");
+            var lines = status.GetValueOrDefault(NotificationStatus.OpenKey, "").Split('\n');
+            foreach (var open in lines.Select(Announcement.Parse).OfType<Announcement>())
+            {
+                terminal.Out.WriteLine($"open: {open.Summary}");
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static Command Off(Terminal terminal)
+    {
+        var command = new CommandWithExamples("off", "Forget the webhook.", "controlplane notify off");
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, stop) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            await cluster.Client.DeleteIfExistsAsync(NotificationTarget.Key, stop);
+            terminal.Out.WriteLine("notifications are off");
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static JsonObject SecretOf(string url, string name)
+    {
+        // The error leaves the value out, because a nearly correct URL is still a credential.
+        if (NotificationTarget.ParseUrl(url) is null)
+        {
+            throw new UsageException("URL must start with https:// or http://; copy the incoming webhook's whole URL");
+        }
+
+        if (name.Length > NameLengthMax)
+        {
+            throw new UsageException($"--name has {name.Length} characters; use at most {NameLengthMax}");
+        }
+
+        return new()
+        {
+            ["apiVersion"] = "v1",
+            ["kind"] = "Secret",
+            ["metadata"] = new JsonObject { ["name"] = NotificationTarget.Key.Name },
+            ["data"] = new JsonObject
+            {
+                [NotificationTarget.UrlKey] = Encode(url),
+                [NotificationTarget.NameKey] = Encode(name),
+                [NotificationTarget.NonceKey] = Encode($"{Guid.NewGuid()}"),
+            },
+        };
+
+        static string Encode(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
+    }
+
+    // Returns null until the leader has tried this target.
+    private static async Task<IReadOnlyDictionary<string, string>?> FindStatusAsync(
+        IResourceClient client, NotificationTarget target, CancellationToken stop)
+    {
+        var status = (await client.FindAsync<ConfigMap>(NotificationStatus.Key, stop))?.Data;
+        return status?.GetValueOrDefault(NotificationStatus.TargetKey) == target.Id ? status : null;
+    }
+
+    private static IReadOnlyDictionary<string, string> RequirePosted(IReadOnlyDictionary<string, string>? status)
+    {
+        if (status is null)
+        {
+            throw new CommandException("the webhook is set, but the leader has not posted to it; the servers must run "
+                + "0.4 or later, which `controlplane member list` shows");
+        }
+
+        return status.GetValueOrDefault(NotificationStatus.ErrorKey) is { Length: > 0 } error
+            ? throw new CommandException($"{error}; the leader keeps trying. Set another URL, or allow the servers to "
+                + "reach this one")
+            : status;
+    }
+}
