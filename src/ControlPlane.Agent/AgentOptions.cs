@@ -92,6 +92,9 @@ public sealed record AgentOptions
     /// <summary>Replaces the memory of the node's capacity, unless it is null.</summary>
     public long? MemoryCapacityBytes { get; init; }
 
+    /// <summary>The capacity that pods cannot request, or null for none. Ignored for simulated nodes.</summary>
+    public NodeReservation? Reservation { get; init; }
+
     /// <summary>Node labels, in addition to hostname, os and arch.</summary>
     public ImmutableDictionary<string, string> Labels { get; init; } = ImmutableDictionary<string, string>.Empty;
 

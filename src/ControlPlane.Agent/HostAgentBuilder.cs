@@ -123,7 +123,7 @@ internal sealed class HostAgentBuilder(
             meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger));
 
         // After the recorder, which loads the history that the first forecast reads.
-        var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, host.Info.Allocatable(),
+        var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, host.Info.Capacity(),
             options.UsageInterval, options.FreeMinBytes.Memory, tasks, _time, _logger));
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
         components.Add(new EvictionManager(runner, meter, _data, options.FreeMinBytes, tasks, _logger));
@@ -144,6 +144,7 @@ internal sealed class HostAgentBuilder(
         return new(name, address, capacity, HostInspector.SystemInfo(runtime, Product.Version), CreateLabels())
         {
             Taints = options.Taints,
+            Reservation = options.Reservation,
         };
     }
 

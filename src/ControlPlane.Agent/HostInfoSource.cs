@@ -14,11 +14,16 @@ internal sealed class HostInfoSource(AgentOptions options, NodeIdentity identity
     : IAgentComponent
 {
     private DateTimeOffset? _registeredAt;
+    private volatile Node? _node;
 
-    public Dictionary<string, Quantity> Allocatable() =>
+    public Dictionary<string, Quantity> Capacity() =>
         identity.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
 
-    public void OnNodeChanged(Node node) => _registeredAt = node.Metadata.CreationTimestamp;
+    public void OnNodeChanged(Node node)
+    {
+        _registeredAt = node.Metadata.CreationTimestamp;
+        _node = node;
+    }
 
     public HostInfo Read()
     {
@@ -34,5 +39,17 @@ internal sealed class HostInfoSource(AgentOptions options, NodeIdentity identity
                 known => known is { HostNameType: UriHostNameType.IPv4, Host: not "0.0.0.0" }),
             InstalledAt = new[] { installedAt.AddMinutes(-5), _registeredAt?.AddSeconds(-5) }.Max(),
         };
+    }
+
+    private Dictionary<string, Quantity> Allocatable()
+    {
+        var amounts = Capacity();
+        foreach (var name in (string[])["cpu", "memory"])
+        {
+            var reported = _node?.Status.Allocatable?.GetValueOrDefault(name);
+            if (Quantity.TryParse(reported ?? "", out var amount)) amounts[name] = amount;
+        }
+
+        return amounts;
     }
 }

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 
@@ -22,6 +23,22 @@ internal static class ResourceClientExtensions
         catch (ApiException absent) when (absent.IsNotFound)
         {
             return null;
+        }
+    }
+
+    /// <summary>Reads a feature's switch.</summary>
+    public static async Task<bool> IsEnabledAsync(
+        this IResourceClient client, ClusterFeature feature, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var switches = await client.GetAsync(ClusterFeature.Key, cancellationToken);
+            return feature.IsEnabledIn(switches.As<ConfigMap>());
+        }
+        catch (ApiException absent) when (absent.Status.Code is 404 or 403)
+        {
+            // Servers of older releases return 403 to agents.
+            return false;
         }
     }
 

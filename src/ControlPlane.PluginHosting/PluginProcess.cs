@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 using ControlPlane.Plugin;
 using Microsoft.Extensions.Logging;
 
@@ -104,6 +105,7 @@ internal sealed class PluginProcess(
             return -1;
         }
 
+        OomScore.Unprotect(process.Id);
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
         try

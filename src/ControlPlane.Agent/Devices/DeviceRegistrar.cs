@@ -4,7 +4,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
@@ -62,7 +61,11 @@ internal sealed class DeviceRegistrar(
 
     private async Task ListenAsync(CancellationToken stopping)
     {
-        while (_isDisabled = !await IsEnabledAsync(stopping)) await Task.Delay(FeatureInterval, time, stopping);
+        while (_isDisabled = !await client.IsEnabledAsync(ClusterFeature.DevicePlugins, stopping))
+        {
+            await Task.Delay(FeatureInterval, time, stopping);
+        }
+
         inventory.IsEnabled = true;
 
         // A plug-in registers again when its own socket is deleted, or when ours is created.
@@ -94,20 +97,6 @@ internal sealed class DeviceRegistrar(
         finally
         {
             _ = Native.Close(parent);
-        }
-    }
-
-    private async Task<bool> IsEnabledAsync(CancellationToken stopping)
-    {
-        try
-        {
-            var switches = await client.GetAsync(ClusterFeature.Key, stopping);
-            return ClusterFeature.DevicePlugins.IsEnabledIn(switches.As<ConfigMap>());
-        }
-        catch (ApiException absent) when (absent.Status.Code is 404 or 403)
-        {
-            // Servers of older releases return 403.
-            return false;
         }
     }
 

@@ -15,6 +15,9 @@ internal sealed record CgroupLimits(long MemoryBytes, long CpuQuotaMicroseconds,
     /// <summary><see cref="CpuShares"/> as cgroup v2's <c>cpu.weight</c>, by the kubelet's formula.</summary>
     public long CpuWeight => 1 + (CpuShares - SharesMin) * (WeightMax - 1) / (SharesMax - SharesMin);
 
+    /// <summary>The memory that the kernel reclaims last, or 0 for none. Only cgroup v2 supports it.</summary>
+    public long ProtectedMemoryBytes { get; init; }
+
     public bool HasLimit => MemoryBytes > 0 || CpuQuotaMicroseconds > 0;
 
     /// <summary>Converts a container's resources. Pass 0 for an unset value.</summary>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Linux;
 
@@ -82,6 +83,7 @@ internal sealed class ControlGroup
         if (available.Contains("pids")) Write("pids", "pids.max", Format(PidsMax.Value));
         if (available.Contains("cpu") || limits.CpuQuotaMicroseconds > 0) SetCpu(limits);
         if (limits.MemoryBytes > 0) SetMemory(limits.MemoryBytes);
+        ProtectMemory(limits.ProtectedMemoryBytes);
         return [.. directories.Select(directory => Path.Combine(directory, JoinFile(_isV2)))];
     }
 
@@ -102,6 +104,7 @@ internal sealed class ControlGroup
         }
 
         SetCpu(limits);
+        ProtectMemory(limits.ProtectedMemoryBytes);
     }
 
     /// <summary>Returns the files for joining another process's cgroup. See <see cref="Create"/>.</summary>
@@ -138,20 +141,7 @@ internal sealed class ControlGroup
     public void KillAndReleaseMemory() => ReadPids().ForEach(Native.KillAndReleaseMemory);
 
     /// <summary>Lowers the <c>oom_score_adj</c> of the processes that have a higher one.</summary>
-    public void LowerOomScore(int score)
-    {
-        foreach (var file in ReadPids().Select(pid => $"/proc/{pid}/oom_score_adj"))
-        {
-            try
-            {
-                if (ReadNumber(file) > score) File.WriteAllText(file, Format(score));
-            }
-            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
-            {
-                // The process has exited.
-            }
-        }
-    }
+    public void LowerOomScore(int score) => ReadPids().ForEach(pid => OomScore.Lower(pid, score));
 
     /// <summary>Returns the CPU time used, or null if cgroup v1 does not mount cpuacct together with cpu.</summary>
     public TimeSpan? CpuTime()
@@ -257,6 +247,14 @@ internal sealed class ControlGroup
         WriteIfPresent("memory", "memory.memsw.limit_in_bytes", "-1");
         Write("memory", "memory.limit_in_bytes", Format(bytes));
         WriteIfPresent("memory", "memory.memsw.limit_in_bytes", Format(bytes));
+    }
+
+    // A cgroup has no more protection than its parent. cgroup v1 lacks the file.
+    private void ProtectMemory(long bytes)
+    {
+        if (bytes == 0) return;
+        WriteIfPresent("memory", "../memory.low", Format(bytes));
+        WriteIfPresent("memory", "memory.low", Format(bytes));
     }
 
     private string DirectoryOf(string controller) => Path.Combine(_root, _isV2 ? "" : controller, _parent, _name);

@@ -13,6 +13,9 @@ internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Ca
     /// <summary>The taints to set when the node is first registered.</summary>
     public IReadOnlyList<Taint> Taints { get; init; } = [];
 
+    /// <summary>What is subtracted from the capacity, or null if all of it is allocatable.</summary>
+    public NodeReservation? Reservation { get; init; }
+
     /// <summary>Why the node cannot protect regular pods from borrowers, or null if it can.</summary>
     public string? ReclaimObstacle { get; init; }
 
@@ -96,11 +99,17 @@ internal static class NodeDocument
         NodeIdentity node, NodePressure pressure, NodePressure before, DateTimeOffset now, DateTimeOffset? since)
     {
         var resources = new JsonObject();
-        foreach (var (name, quantity) in node.Capacity.Resources) resources[name] = quantity;
+        var allocatable = new JsonObject();
+        foreach (var (name, quantity) in node.Capacity.Resources)
+        {
+            resources[name] = quantity;
+            allocatable[name] = node.Reservation?.Subtract(name, quantity) ?? quantity;
+        }
+
         var status = new JsonObject
         {
             ["capacity"] = resources,
-            ["allocatable"] = resources.DeepClone(),
+            ["allocatable"] = allocatable,
             ["conditions"] = new JsonArray(
                 Condition("MemoryPressure", pressure.Memory, "AgentHasInsufficientMemory", "AgentHasSufficientMemory",
                     "agent has sufficient memory available", now, pressure.Memory == before.Memory ? since : now),

@@ -4,6 +4,7 @@ using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
@@ -266,7 +267,8 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         try
         {
             managed.Pressure = _pressure();
-            var document = Bytes(NodeDocument.Create(managed.Identity, _options.AgentId, managed.Pressure, now));
+            var identity = await WithFeaturesAsync(managed.Identity, cancellationToken);
+            var document = Bytes(NodeDocument.Create(identity, _options.AgentId, managed.Pressure, now));
             node = await _client.CreateAsync(Node.Resource, null, document, WriteQuery.Default, cancellationToken);
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
@@ -348,13 +350,21 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     {
         var now = _time.GetUtcNow();
         var pressure = _pressure();
-        var patch = NodeDocument.StatusPatch(
-            managed.Identity, pressure, managed.Pressure, now, isTransition ? now : null);
+        var identity = await WithFeaturesAsync(managed.Identity, cancellationToken);
+        var patch = NodeDocument.StatusPatch(identity, pressure, managed.Pressure, now, isTransition ? now : null);
         var node = await _client.PatchAsync(
             KeyOf(managed), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
         if (!managed.Identity.IsSimulated) _onNodeRead(node.As<Node>());
         managed.StatusWrittenAt = now;
         managed.Pressure = pressure;
+    }
+
+    // Read for each status, which is rare, so that the first one is right and no watch is needed.
+    private async Task<NodeIdentity> WithFeaturesAsync(NodeIdentity identity, CancellationToken cancellationToken)
+    {
+        if (identity.Reservation is not { IsDefault: true }) return identity;
+        var isEnabled = await _client.IsEnabledAsync(ClusterFeature.SystemReserved, cancellationToken);
+        return isEnabled ? identity : identity with { Reservation = null };
     }
 
     private async Task RenewLeaseAsync(ManagedNode managed, CancellationToken cancellationToken)

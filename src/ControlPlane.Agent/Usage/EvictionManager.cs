@@ -48,7 +48,8 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, strin
     private void Evict(string resource, StopCause cause, Func<string, long> usedBytes)
     {
         var excesses = new List<(PodActor Actor, long Bytes)>();
-        var running = runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null });
+        var running = runner.Actors.Where(
+            actor => actor.State is { IsOver: false, Stop: null } && !IngressProxyPod.Is(actor.Pod));
         tasks.ForEach(TaskName, running, actor => actor.Description, actor => excesses.Add((actor, usedBytes(actor.Uid)
             - (PodTotals.Requests(actor.Pod.Spec).TryGetValue(resource, out var requested) ? requested.Value : 0))));
         var (victim, excessBytes) = excesses.Where(excess => excess.Bytes >= ExcessMinBytes)

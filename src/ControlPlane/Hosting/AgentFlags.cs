@@ -73,6 +73,12 @@ internal static class AgentFlags
         "memory-capacity", "Memory that pods can request (default: the host's). In a container, pass its limit.",
         min: "64Mi");
 
+    public static readonly Setting<NodeReservation> SystemReserved = Table.Add(
+        "system-reserved", "cpu=100m,memory=256Mi",
+        "Capacity that pods cannot request (default: as shown with the feature `system-reserved`, and no memory with "
+            + "--memory-capacity).",
+        NodeReservation.Parse);
+
     public static readonly Setting<TimeSpan> UsageInterval = Table.Duration(
         "usage-interval", "Time between samples of the usage history. A pod lends idle requests after 30 samples.",
         byDefault: "10s", min: "1s", max: "10s");

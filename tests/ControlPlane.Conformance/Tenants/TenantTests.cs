@@ -53,7 +53,7 @@ public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
         await ConnectAsync("spark");
 
         // Each of the three nodes fits one pod of this size, and two executors and two replicas ask for it.
-        var cores = await OkAsync("get node machine-1 -o jsonpath={.status.allocatable.cpu}");
+        var cores = await OkAsync("get node machine-1 -o jsonpath={.status.capacity.cpu}");
         var cpu = $"{int.Parse(cores, CultureInfo.InvariantCulture) * 750}m";
         await RunJobAsync("spark-preempted", Repository.Read($"{Jobs}/spark-cluster.yaml")
             .Replace("spark-cluster", "spark-preempted")

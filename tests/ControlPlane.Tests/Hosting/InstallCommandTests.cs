@@ -15,6 +15,7 @@ public sealed class InstallCommandTests
             unit, StringComparison.Ordinal);
         Assert.Contains("WorkingDirectory=/srv/100%%\n", unit, StringComparison.Ordinal);
         Assert.Contains("KillMode=process\n", unit, StringComparison.Ordinal);
+        Assert.Contains("OOMScoreAdjust=-999\n", unit, StringComparison.Ordinal);
     }
 
     [Theory]

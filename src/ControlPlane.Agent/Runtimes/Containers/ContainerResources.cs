@@ -1,4 +1,5 @@
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 
@@ -9,6 +10,9 @@ internal static class ContainerResources
 {
     private const int GuaranteedScore = -997, BestEffortScore = 1000, OwnerBonus = 500;
 
+    // The proxy's heap and the pages of its binary.
+    private const long ProxyMemoryBytes = 128 << 20;
+
     /// <summary>
     /// Returns the cgroup limits. A container without its own limit gets the one in the pod's <c>spec.resources</c>.
     /// </summary>
@@ -16,8 +20,15 @@ internal static class ContainerResources
     {
         Quantity? Limit(string name) =>
             Find(container.Resources?.Limits, name) ?? Find(pod.Spec.Resources?.Limits, name);
-        return CgroupLimits.Of(Limit("memory")?.Value ?? 0, Limit("cpu")?.MilliValue ?? 0,
-            Find(container.Resources?.Requests, "cpu")?.MilliValue ?? 0);
+        var memoryLimitBytes = Limit("memory")?.Value ?? 0;
+        var cpuLimitMilli = Limit("cpu")?.MilliValue ?? 0;
+        var cpuRequestMilli = Find(container.Resources?.Requests, "cpu")?.MilliValue ?? 0;
+        if (!IngressProxyPod.Is(pod)) return CgroupLimits.Of(memoryLimitBytes, cpuLimitMilli, cpuRequestMilli);
+
+        // The proxy weighs as much as all pods of a full node. A request would block its surge on such a node.
+        var weightMilli = Math.Max(cpuRequestMilli, Environment.ProcessorCount * 1000L);
+        var limits = CgroupLimits.Of(memoryLimitBytes, cpuLimitMilli, weightMilli);
+        return limits with { ProtectedMemoryBytes = ProxyMemoryBytes };
     }
 
     /// <summary>

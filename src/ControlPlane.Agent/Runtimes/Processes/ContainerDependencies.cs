@@ -33,7 +33,7 @@ internal sealed class ContainerDependencies(
         Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
     {
         // The ingress proxy can use its token volume without a mount.
-        var getsVolumes = image is not null || IngressProxyLaunch.AppliesTo(pod);
+        var getsVolumes = image is not null || IngressProxyPod.Is(pod);
         container = TokenVolumes.WithoutAdmittedMount(pod, container);
         if (reader.Tokens is not null && TokenVolumes.IsWantedBy(pod, container)
             && (getsVolumes || CanMountTokenOnHost(pod)))

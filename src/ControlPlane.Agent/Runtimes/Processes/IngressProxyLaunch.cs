@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
@@ -14,9 +13,6 @@ internal static class IngressProxyLaunch
     private const int User = 65443;
 
     private static bool IsRoot => Native.EffectiveUserId() == 0 && !UserNamespace.IsRootless;
-
-    public static bool AppliesTo(Pod pod) =>
-        pod.Metadata.Namespace == BuiltInIngress.Namespace && pod.Spec.Containers is [{ Image: BuiltInIngress.Image }];
 
     /// <summary>Returns the container to start, and adjusts its environment and mounts in place.</summary>
     public static Container Prepare(Container container, Dictionary<string, string> environment, List<BindMount> mounts)

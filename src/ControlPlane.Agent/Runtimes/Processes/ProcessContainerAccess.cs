@@ -8,6 +8,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
@@ -167,10 +168,13 @@ internal sealed class ProcessContainerAccess(ProcessRuntime runtime, TimeProvide
                 0, [NsenterPath, $"--mount=/proc/{inside}/ns/mnt", $"--wd=/proc/{inside}/cwd", "--"]);
         }
 
-        if (ChildOf(parent) is { } own
-            && ControlGroup.JoinFilesOf(File.ReadLines($"/proc/{own}/cgroup")) is [_, ..] files)
+        // The command must not inherit the agent's OOM score.
+        var main = ChildOf(parent);
+        var cgroups = main is null ? [] : ControlGroup.JoinFilesOf(File.ReadLines($"/proc/{main}/cgroup"));
+        if (cgroups.Count > 0 || OomScore.Of(Environment.ProcessId) < 0)
         {
-            argv.InsertRange(0, Shim.JoinPrefix(files));
+            var score = main is null ? null : OomScore.Of(int.Parse(main, CultureInfo.InvariantCulture));
+            argv.InsertRange(0, Shim.JoinPrefix(cgroups, score ?? 0));
         }
 
         var child = Spawner.Start(argv[0], argv, terminal is null ? streams : [], [.. variables],

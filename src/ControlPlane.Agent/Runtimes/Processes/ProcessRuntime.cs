@@ -112,7 +112,7 @@ internal sealed class ProcessRuntime : IHostRuntime
                 pod, specification, node, image, cancellationToken);
             if (image is null)
             {
-                if (IngressProxyLaunch.AppliesTo(pod))
+                if (IngressProxyPod.Is(pod))
                 {
                     _network?.RequireRoutes();
                     specification = IngressProxyLaunch.Prepare(specification, environment, mounts);
@@ -166,7 +166,7 @@ internal sealed class ProcessRuntime : IHostRuntime
         if (directory.LoadState() is not { } known) return LostRuns.Of(pod, _time.GetUtcNow());
         var network = NetworkOf(pod);
         if (!known.IsOver && (network is not null || ranImages == true)) _network?.AdoptPod(pod, network);
-        if (IngressProxyLaunch.AppliesTo(pod)) _network?.RequireRoutes();
+        if (IngressProxyPod.Is(pod)) _network?.RequireRoutes();
         var state = PodStateMachine.Resume(known);
         report = WithMessage(report, pod, directory);
         for (var index = 0; index < state.Containers.Length; index++)
@@ -189,6 +189,7 @@ internal sealed class ProcessRuntime : IHostRuntime
                     ? WhenExited(reader, isChild: false)
                     : Task.CompletedTask;
                 Track(index, attempt, stem, pid, logFlushed, isChild: false, report);
+                Prioritize(pod, index, attempt, pid);
             }
             else
             {
@@ -382,6 +383,16 @@ internal sealed class ProcessRuntime : IHostRuntime
             _ = Native.Close(ends[0]);
             _ = Native.Close(ends[1]);
         }
+    }
+
+    // An agent of an earlier release may have started the run. The container keeps its own OOM score.
+    private void Prioritize(Pod pod, int container, int attempt, int shimPid)
+    {
+        if (OomScore.Of(Environment.ProcessId) is < 0 and { } own) OomScore.Lower(shimPid, own);
+        if (!IngressProxyPod.Is(pod)) return;
+        var limits = ContainerResources.LimitsOf(pod, pod.Spec.ContainerAt(container));
+        _tasks.ForEach("proxy-priority", [limits], _ => pod.Metadata.Name,
+            wanted => CgroupOf(pod, container, attempt)?.Update(wanted));
     }
 
     private Task WhenExited(int pid, bool isChild)

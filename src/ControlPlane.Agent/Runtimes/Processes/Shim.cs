@@ -115,10 +115,7 @@ internal static class Shim
     {
         Invariant.That(command[0].Contains('/'));
         var start = ScriptPrefix(shell);
-
-        // A negative score needs CAP_SYS_RESOURCE.
-        var join = JoinCommands(cgroups)
-            + string.Create(CultureInfo.InvariantCulture, $"echo {oomScore} 2>/dev/null >/proc/self/oom_score_adj; ");
+        var join = JoinCommands(cgroups, oomScore);
 
         // With mounts, the mount script does the redirection last, so that its own errors go to the shim's stderr and
         // not to the log.
@@ -146,9 +143,9 @@ internal static class Shim
         return arguments;
     }
 
-    /// <summary>Returns the arguments to prepend to a command line so that it runs in a container's cgroup.</summary>
-    public static List<string> JoinPrefix(IReadOnlyList<string> cgroups) =>
-        [.. ScriptPrefix(BashPath ?? Shell), $"{JoinCommands(cgroups)}exec \"$@\"", "join"];
+    /// <summary>Returns the arguments that give the command after them a container's cgroup and OOM score.</summary>
+    public static List<string> JoinPrefix(IReadOnlyList<string> cgroups, int oomScore) =>
+        [.. ScriptPrefix(BashPath ?? Shell), $"{JoinCommands(cgroups, oomScore)}exec \"$@\"", "join"];
 
     /// <summary>Returns the argv of the process that copies a run's output to its log.</summary>
     public static List<string> ReaderArguments(string stem) => [Shell, "-c", ReaderScript, stem];
@@ -200,9 +197,10 @@ internal static class Shim
 
     private static string[] ScriptPrefix(string shell) => shell == Shell ? [shell, "-c"] : [shell, "-p", "-c"];
 
-    // cgroup names never contain quotes.
-    private static string JoinCommands(IReadOnlyList<string> cgroups) =>
-        string.Concat(cgroups.Select(file => $"echo 0 >'{file}'; "));
+    // cgroup names never contain quotes. A negative score needs CAP_SYS_RESOURCE.
+    private static string JoinCommands(IReadOnlyList<string> cgroups, int oomScore) =>
+        string.Concat(cgroups.Select(file => $"echo 0 >'{file}'; "))
+        + string.Create(CultureInfo.InvariantCulture, $"echo {oomScore} 2>/dev/null >/proc/self/oom_score_adj; ");
 
     private static int? ReadNumber(string path)
     {

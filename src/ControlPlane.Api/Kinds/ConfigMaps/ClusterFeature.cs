@@ -76,6 +76,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Spread the replicas of Deployments and StatefulSets over nodes, then zones",
         check: "It applies to pods created afterward. Fewer nodes stay empty");
 
+    internal static ClusterFeature SystemReserved { get; } = Add(ProductRelease.V04, "system-reserved",
+        "Reserve 100m of CPU and 256Mi of memory on each node for the agent, the ingress proxy and a server",
+        check: "Running pods stay, but the replacements of those that fill a node may no longer fit");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

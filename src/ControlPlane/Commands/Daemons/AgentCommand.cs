@@ -9,6 +9,7 @@ using ControlPlane.Client.Http;
 using ControlPlane.Client.Logging;
 using ControlPlane.Hosting;
 using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Tooling.Messages;
@@ -51,8 +52,14 @@ internal static class AgentCommand
             var scope = count is null ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
             var credentials = await ConnectAsync(directory, scope, given, log, stop);
             await using var connector = new AgentConnector(credentials, log);
-            var options = Configure(connector.Options(directory), given) with { NodeName = name, Logger = log };
+            var options = Configure(connector.Options(directory), given) with
+            {
+                NodeName = name,
+                Logger = log,
+                Reservation = ReservationOf(given),
+            };
             if (count is not null) options = Simulated(options, count.Value);
+            else OomScore.ProtectThisProcess();
             return await RunAsync(options, log, terminal, stop);
         });
         return command;
@@ -86,6 +93,14 @@ internal static class AgentCommand
         NodeName = options.NodeName ?? SimulatedName,
         SimulatedNodes = count,
     };
+
+    // --memory-capacity is what pods can request, so the default takes nothing from it.
+    private static NodeReservation ReservationOf(Settings given)
+    {
+        if (given.Find(AgentFlags.SystemReserved) is { } chosen) return chosen;
+        var hasMemory = given.FindValue(AgentFlags.MemoryCapacity) is not null;
+        return hasMemory ? NodeReservation.Default with { MemoryBytes = 0 } : NodeReservation.Default;
+    }
 
     private static async Task<int> RunAsync(
         AgentOptions options, ConsoleLog log, Terminal terminal, CancellationToken stop)

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
@@ -31,6 +32,7 @@ internal static class ServerCommand
     private static async Task<int> RunAsync(Settings given, Terminal terminal, CancellationToken stop)
     {
         var log = LogSettings.Open(terminal.Error.Unescaped, "server", given);
+        OomScore.ProtectThisProcess();
         var settings = new ServerSettings(given) { Audit = AuditSettings.Open(given, log) };
         using var traces = TraceExport.Start("controlplane-server", log);
         await using var server = await ServerHost.StartAsync(settings, log, stop);

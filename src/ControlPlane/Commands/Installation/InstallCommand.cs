@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using ControlPlane.Cli;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Installation;
@@ -77,6 +78,8 @@ internal static class InstallCommand
         var line = string.Join(' ', new[] { executable, what }.Concat(arguments).Select(Quoted));
         // Pods are children of shim processes and must keep running while the agent restarts.
         var killMode = what == "agent" ? "KillMode=process\nDelegate=yes\n" : "";
+
+        // In the root slice, the unit's CPU weight and memory protection count against the cgroup of the pods.
         return $"""
             [Unit]
             Description=ControlPlane {what}
@@ -94,6 +97,10 @@ internal static class InstallCommand
             RestartSec=1
             TimeoutStopSec=40
             LimitNOFILE=1048576
+            Slice=-.slice
+            CPUWeight=200
+            MemoryLow=256M
+            OOMScoreAdjust={OomScore.OfDaemons}
             {killMode}
             [Install]
             WantedBy=multi-user.target
