@@ -164,7 +164,9 @@ internal sealed class HostAgentBuilder(
     private ApiRelay? AddApiRelay(KnownServers servers)
     {
         if (_client is not HttpResourceClient { Connection: var connection }) return null;
-        return components.Add(new ApiRelay(_data, () => servers.All.Prepend(connection.CurrentServer), _time, _logger));
+        var relay = new ApiRelay(_data, () => servers.All.Prepend(connection.CurrentServer), _time, _logger);
+        connection.Affinity?.OnLeft = relay.Leave;
+        return components.Add(relay);
     }
 
     private CachingSourceReader CreateSourceReader(IPodEventRecorder journal)

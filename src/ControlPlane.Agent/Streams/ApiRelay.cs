@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
@@ -34,6 +35,9 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ConcurrentDictionary<Uri, long> _failedAt = new();
+
+    // For each server, a token that closes the connections to it. Not disposed: they have no timers.
+    private readonly ConcurrentDictionary<Uri, CancellationTokenSource> _leaving = new();
     private readonly ConnectionLimiter _limiter;
     private readonly Lock _opening = new();
     private Socket? _listener;
@@ -68,6 +72,13 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
 
             return (IPEndPoint)_listener.LocalEndPoint!;
         }
+    }
+
+    /// <summary>Closes the connections to a server that the agent has left, so that their clients follow it.</summary>
+    public void Leave(Uri server)
+    {
+        _failedAt[server] = _time.GetTimestamp();
+        if (_leaving.TryRemove(server, out var leaving)) _ = leaving.CancelAsync();
     }
 
     public async ValueTask DisposeAsync()
@@ -110,7 +121,8 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
         using var server = await HandshakeAsync(client);
         if (server is null) return;
         client.NoDelay = true;
-        await SocketPipe.RunAsync(client, server, _limiter.Stopping);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(_limiter.Stopping, server.Left);
+        await SocketPipe.RunAsync(client, server.Socket, ending.Token);
     }
 
     /// <summary>
@@ -118,15 +130,15 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
     /// connect alone proves nothing: the kernel of a frozen server still accepts connections. A TLS alert is passed on
     /// only if no server continues the handshake.
     /// </summary>
-    private async Task<Socket?> HandshakeAsync(Socket client)
+    private async Task<ServerConnection?> HandshakeAsync(Socket client)
     {
         using var timeout = new CancellationTokenSource(HandshakeTimeout, _time);
         using var done = CancellationTokenSource.CreateLinkedTokenSource(_limiter.Stopping, timeout.Token);
         var hello = await ReadRecordAsync(client, done.Token);
         var untried = new Queue<Uri>(_servers().Distinct().OrderBy(
             server => _failedAt.TryGetValue(server, out var at) && _time.GetElapsedTime(at) < Penalty));
-        var attempts = new List<Task<Socket?>>();
-        Socket? winner = null, alerting = null;
+        var attempts = new List<Task<ServerConnection?>>();
+        ServerConnection? winner = null, alerting = null;
         while (winner is null && (untried.Count > 0 || attempts.Count > 0))
         {
             if (untried.TryDequeue(out var server)) attempts.Add(TryServerAsync(server, hello, done.Token));
@@ -134,7 +146,7 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
             await ((Task)first).WaitAsync(untried.Count > 0 ? Stagger : Timeout.InfiniteTimeSpan, _time)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (first.IsCompleted && attempts.Remove(await first)) winner = await await first;
-            if (winner is null || !HasSentAlert(winner)) continue;
+            if (winner is null || !HasSentAlert(winner.Socket)) continue;
             alerting?.Dispose();
             alerting = winner;
             winner = null;
@@ -154,19 +166,13 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
         return server.Receive(type, SocketFlags.Peek, out _) == 0 || type[0] == alert;
     }
 
-    private async Task<Socket?> TryServerAsync(Uri server, byte[] hello, CancellationToken cancellationToken)
+    private async Task<ServerConnection?> TryServerAsync(Uri server, byte[] hello, CancellationToken cancellationToken)
     {
+        var left = _leaving.GetOrAdd(server, _ => new()).Token;
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
 
         // Ends the idle watches of a server that has lost power. The client's own keepalive reaches only this relay.
-        socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 10);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 5);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, 3);
-
-        // TCP_USER_TIMEOUT does the same while data is unacknowledged.
-        const int tcpLevel = 6, userTimeout = 18;
-        socket.SetRawSocketOption(tcpLevel, userTimeout, BitConverter.GetBytes(25_000));
+        TcpKeepAlive.EnableWithUserTimeout(socket);
         var started = _time.GetTimestamp();
         var hasResponded = false;
         await ConnectionLimiter.TryAsync(async () =>
@@ -175,7 +181,7 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
             await socket.SendAsync(hello, cancellationToken);
             hasResponded = await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, cancellationToken) > 0;
         });
-        if (hasResponded) return socket;
+        if (hasResponded) return new(socket, left);
         if (_time.GetElapsedTime(started) >= Stagger / 2) _failedAt[server] = _time.GetTimestamp();
         socket.Dispose();
         return null;
@@ -191,5 +197,11 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
         Array.Resize(ref record, RecordHeaderBytes + BinaryPrimitives.ReadUInt16BigEndian(record.AsSpan(3)));
         await stream.ReadExactlyAsync(record.AsMemory(RecordHeaderBytes), cancellationToken);
         return record;
+    }
+
+    /// <param name="Left">Canceled when the agent leaves the server.</param>
+    private sealed record ServerConnection(Socket Socket, CancellationToken Left) : IDisposable
+    {
+        public void Dispose() => Socket.Dispose();
     }
 }

@@ -407,7 +407,7 @@ public sealed class ApiConnection : IDisposable
             _current = to;
         }
 
-        Affinity?.OnMoved(to);
+        Affinity?.OnMoved(from, to);
     }
 
     private ServerUnreachableException Unreachable(Uri server, HttpMethod method, bool wasSent, Exception error)

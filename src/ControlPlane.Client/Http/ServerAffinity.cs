@@ -31,6 +31,9 @@ internal sealed class ServerAffinity(ApiConnection connection)
     /// <summary>Whether the cluster is so large that handshakes queue after an outage, and need more time.</summary>
     public bool ExpectsQueue => Pace > TimeSpan.FromSeconds(1);
 
+    /// <summary>Called with the server that the connection has left, on any thread.</summary>
+    public Action<Uri>? OnLeft { get; set; }
+
     /// <summary>Sorts servers in an order of this agent's own, so that those of a lost server spread evenly.</summary>
     public IEnumerable<Uri> Shuffle(IEnumerable<Uri> servers) =>
         servers.OrderBy(server => HashCode.Combine(_seed, server.Authority));
@@ -48,9 +51,10 @@ internal sealed class ServerAffinity(ApiConnection connection)
     }
 
     /// <summary>Closes the connections to all other servers, so that the watches and the stream follow.</summary>
-    public void OnMoved(Uri server)
+    public void OnMoved(Uri from, Uri server)
     {
         OnAvailable();
+        OnLeft?.Invoke(from);
         List<(string, Stream Transport)> left;
         lock (_open) left = _open.FindAll(one => one.Authority != server.Authority);
         foreach (var one in left) one.Transport.Dispose();

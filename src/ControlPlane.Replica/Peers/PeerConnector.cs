@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Platform;
 using ControlPlane.Raft;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Messages;
@@ -37,7 +38,8 @@ internal sealed class PeerConnector(
         var isSecured = false;
         try
         {
-            TcpKeepAlive.Apply(socket);
+            socket.NoDelay = true;
+            TcpKeepAlive.EnableWithUserTimeout(socket);
             await socket.ConnectAsync(host, port, cancellationToken);
             stream = StreamOf(socket);
             if (tls is not null) await SecureAsync((PeerStream)stream, host, tls, cancellationToken);

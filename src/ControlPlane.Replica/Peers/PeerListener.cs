@@ -74,7 +74,8 @@ internal sealed class PeerListener : IAsyncDisposable
                 continue;
             }
 
-            TcpKeepAlive.Apply(socket);
+            socket.NoDelay = true;
+            TcpKeepAlive.EnableWithUserTimeout(socket);
             _tasks.Adopt("peer-connection", ServeAsync(socket));
         }
     }

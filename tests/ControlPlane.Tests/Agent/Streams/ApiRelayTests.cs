@@ -8,6 +8,7 @@ using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Streams;
 
@@ -71,6 +72,31 @@ public sealed class ApiRelayTests : IDisposable
         var received = new byte[1];
         await client.ReceiveAsync(received, timeout.Token);
         Assert.Equal(secondResponse, received[0]);
+    }
+
+    [Fact]
+    public async Task Clients_follow_the_agent_when_it_leaves_a_server_that_keeps_its_connections_open()
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        using TcpListener first = new(IPAddress.Loopback, 0), second = new(IPAddress.Loopback, 0);
+        first.Start();
+        second.Start();
+        Uri[] servers = [new($"https://{first.LocalEndpoint}"), new($"https://{second.LocalEndpoint}")];
+        await using var relay =
+            new ApiRelay(_scratch.DirectoryPath, () => servers, new FakeTimeProvider(), NullLogger.Instance);
+        foreach (var (listener, server) in new[] { first, second }.Zip(servers))
+        {
+            using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+            await client.ConnectAsync(relay.Open(), timeout.Token);
+            await client.SendAsync(new byte[] { Handshake, 3, 1, 0, 1, 0 }, timeout.Token);
+            using var accepted = await listener.AcceptSocketAsync(timeout.Token);
+            await accepted.SendAsync(new[] { Handshake }, timeout.Token);
+            Assert.Equal(1, await client.ReceiveAsync(new byte[1], timeout.Token));
+
+            relay.Leave(server);
+
+            Assert.Equal(0, await client.ReceiveAsync(new byte[1], timeout.Token));
+        }
     }
 
     [Fact]
