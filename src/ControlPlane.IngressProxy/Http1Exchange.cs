@@ -11,8 +11,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace ControlPlane.IngressProxy;
 
 /// <summary>One request to a pod over HTTP/1.1. The response is relayed while the body is still being sent.</summary>
-internal sealed class Http1Exchange(
-    HttpContext context, ProxiedRequest request, UpstreamConnection pod, TimeProvider time) : IDisposable
+/// <param name="onSilent">See <see cref="SilenceWatch"/>.</param>
+internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request, UpstreamConnection pod,
+    Func<bool> onSilent, TimeProvider time) : IDisposable
 {
     private const int BufferSizeBytes = 32 * 1024, ChunkHeaderSizeBytes = 8;
 
@@ -174,7 +175,9 @@ internal sealed class Http1Exchange(
     // Kestrel cannot send other interim responses than 100.
     private async ValueTask<PodResponse> ReadFinalHeadAsync()
     {
-        HasResponse = await pod.WaitAsync(_stop.Token);
+        var watch = new SilenceWatch(() => pod.Socket, onSilent, time);
+        using (watch) HasResponse = await pod.WaitAsync(_stop.Token);
+        if (watch.HasAborted) throw new IOException("the pod's host does not acknowledge the request");
         while (true)
         {
             var response = await PodResponse.ReadAsync(pod, context.Request.Method, _stop.Token);

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -22,10 +23,20 @@ internal sealed class Http2Forwarder : IDisposable
     private readonly ServiceProvider _services =
         new ServiceCollection().AddLogging().AddHttpForwarder().BuildServiceProvider();
 
-    private readonly HttpMessageInvoker _client =
-        new(HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct, Configure));
+    // The newest connection to each pod.
+    private readonly ConcurrentDictionary<IPEndPoint, Socket> _sockets = new();
+    private readonly HttpMessageInvoker _client;
+    private readonly EndpointHealth _health;
+    private readonly TimeProvider _time;
 
-    private static void Configure(SocketsHttpHandler handler)
+    public Http2Forwarder(EndpointHealth health, TimeProvider time)
+    {
+        _health = health;
+        _time = time;
+        _client = new(HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct, Configure));
+    }
+
+    private void Configure(SocketsHttpHandler handler)
     {
         handler.ActivityHeadersPropagator = null;
         handler.EnableMultipleHttp2Connections = true;
@@ -37,25 +48,44 @@ internal sealed class Http2Forwarder : IDisposable
         handler.ConnectCallback = async (connection, cancellationToken) =>
         {
             var target = new IPEndPoint(IPAddress.Parse(connection.DnsEndPoint.Host), connection.DnsEndPoint.Port);
-            return new NetworkStream(await UpstreamConnection.ConnectAsync(target, cancellationToken), true);
+            return new NetworkStream(await ConnectAsync(target, cancellationToken), true);
         };
     }
 
     /// <returns>The error if the pod gave no response, in which case none has been sent. Otherwise null.</returns>
     public async Task<Exception?> SendAsync(HttpContext context, ProxiedRequest request, IPEndPoint endpoint)
     {
+        using var watch = new SilenceWatch(() => _sockets.GetValueOrDefault(endpoint), OnSilent, _time);
+
         // HTTP/2 cannot pass a half-close on, so it cancels the request.
         var error = await _services.GetRequiredService<IHttpForwarder>().SendAsync(
             context, $"http://{endpoint}", _client, Config, new Transformer(request), request.InputClosed);
         if (error != ForwarderError.Request || context.Response.HasStarted) return null;
         context.Response.Clear();
         return context.GetForwarderErrorFeature()?.Exception;
+
+        // One lost packet must not abort the other streams of the connection.
+        bool OnSilent()
+        {
+            _health.Avoid(endpoint);
+            return false;
+        }
     }
 
     public void Dispose()
     {
         _client.Dispose();
         _services.Dispose();
+    }
+
+    private async Task<Socket> ConnectAsync(IPEndPoint target, CancellationToken cancellationToken)
+    {
+        foreach (var entry in _sockets.Where(one => one.Value.SafeHandle.IsClosed)) _sockets.TryRemove(entry);
+        var connecting = UpstreamConnection.ConnectAsync(target, cancellationToken);
+        await ((Task)connecting).WaitAsync(UpstreamAttempt.SlowConnect, _time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!connecting.IsCompletedSuccessfully && !cancellationToken.IsCancellationRequested) _health.Avoid(target);
+        return _sockets[target] = await connecting;
     }
 
     /// <summary>Undoes YARP's normalization of the target, and its removal of some end-to-end headers.</summary>

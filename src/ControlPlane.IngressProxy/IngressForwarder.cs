@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.IngressProxy;
 
 /// <summary>Routes requests to pods, and retries on another pod where that is safe.</summary>
-internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDisposable
+internal sealed class IngressForwarder : IDisposable
 {
     // Also bounds the number of pods that one request can crash.
     private const int AttemptsMax = 4;
@@ -18,9 +18,21 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
     private const int PausesMax = 20;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
-    private readonly UpstreamConnectionPool _pool = new(time);
-    private readonly Http2Forwarder _http2 = new();
+    private readonly UpstreamConnectionPool _pool;
+    private readonly EndpointHealth _health;
+    private readonly Http2Forwarder _http2;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
     private long _loggedAt;
+
+    public IngressForwarder(TimeProvider time, ILogger logger)
+    {
+        _time = time;
+        _logger = logger;
+        _pool = new(time);
+        _health = new(time);
+        _http2 = new(_health, time);
+    }
 
     /// <summary>The current routing table. Requests in flight are not affected when it is replaced.</summary>
     public IngressRoutes Routes { get; set; } = new(IngressClaims.ByAge([]), [], []);
@@ -63,7 +75,7 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
         for (var pauses = 0; pauses < PausesMax && failed is not { Count: AttemptsMax };)
         {
             var upstream = Routes.Match(host, request.Target);
-            if (upstream?.Next(failed) is { } endpoint)
+            if (upstream?.Next(failed, _health) is { } endpoint)
             {
                 if (context.Request.Headers.TryGetValue(RouteProbe.Header, out var expected))
                 {
@@ -72,10 +84,11 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
                     context.Response.Headers[RouteProbe.Header] = isExpected ? "true" : "false";
                 }
 
+                var attempt = new UpstreamAttempt(upstream, endpoint, failed, request.CanBeReplayed, _health);
                 var error = await (upstream.IsHttp2 || IsGrpc(context.Request)
-                    ? _http2.SendAsync(context, request, endpoint) : SendHttp1Async(context, request, endpoint));
+                    ? _http2.SendAsync(context, request, endpoint) : SendHttp1Async(context, request, attempt));
                 if (error is null) return;
-                Log(endpoint, error);
+                Log(attempt.Endpoint, error);
                 if (context.Response.HasStarted || !CanRetry(request, error))
                 {
                     await RespondAsync(context, 502, error is InvalidDataException
@@ -84,7 +97,7 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
                 }
 
                 context.Response.Clear();
-                (failed ??= []).Add(endpoint);
+                (failed ??= []).Add(attempt.Endpoint);
             }
             else if (failed is null)
             {
@@ -95,7 +108,7 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
             else
             {
                 pauses++;
-                await Task.Delay(Pause, time, context.RequestAborted);
+                await Task.Delay(Pause, _time, context.RequestAborted);
             }
         }
 
@@ -103,20 +116,20 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
     }
 
     /// <returns>The pod's error, or null if its response was relayed.</returns>
-    private async Task<Exception?> SendHttp1Async(HttpContext context, ProxiedRequest request, IPEndPoint endpoint)
+    private async Task<Exception?> SendHttp1Async(HttpContext context, ProxiedRequest request, UpstreamAttempt attempt)
     {
-        for (var pod = _pool.Acquire(endpoint, request.CanBeReplayed); ; pod = null)
+        for (var pod = _pool.Acquire(attempt.Endpoint, request.CanBeReplayed); ; pod = null)
         {
             try
             {
-                pod ??= new(await UpstreamConnection.ConnectAsync(endpoint, context.RequestAborted));
+                pod ??= await attempt.ConnectAsync(_pool, _time, context.RequestAborted);
             }
             catch (HttpRequestException refused)
             {
                 return refused;
             }
 
-            using var exchange = new Http1Exchange(context, request, pod, time);
+            using var exchange = new Http1Exchange(context, request, pod, attempt.OnSilent, _time);
             var isReusable = false;
             try
             {
@@ -127,11 +140,12 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
                 or (IOException and not BadHttpRequestException))
             {
                 // If the pod has only closed an idle connection, it gets a new one.
-                if (pod.IdleSince is null || exchange.HasResponse || !CanRetry(request, error)) return error;
+                var wasIdle = pod.IdleSince is not null && !exchange.HasResponse && !attempt.IsSilent;
+                if (!wasIdle || !CanRetry(request, error)) return error;
             }
             finally
             {
-                if (isReusable) _pool.Release(endpoint, pod);
+                if (isReusable) _pool.Release(attempt.Endpoint, pod);
                 else pod.Dispose();
             }
         }
@@ -168,8 +182,8 @@ internal sealed class IngressForwarder(TimeProvider time, ILogger logger) : IDis
     // About one line per second, however many requests fail.
     private void Log(IPEndPoint endpoint, Exception cause)
     {
-        if (time.GetElapsedTime(_loggedAt) < TimeSpan.FromSeconds(1)) return;
-        _loggedAt = time.GetTimestamp();
-        logger.LogWarning("a request to {Endpoint} failed: {Reason}", endpoint, cause.GetBaseException().Message);
+        if (_time.GetElapsedTime(_loggedAt) < TimeSpan.FromSeconds(1)) return;
+        _loggedAt = _time.GetTimestamp();
+        _logger.LogWarning("a request to {Endpoint} failed: {Reason}", endpoint, cause.GetBaseException().Message);
     }
 }

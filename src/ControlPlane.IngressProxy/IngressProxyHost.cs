@@ -65,7 +65,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     {
         try
         {
-            while (true) await WatchUntilCaChangesAsync(cancellationToken);
+            while (true) await WatchAsync(cancellationToken);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -93,7 +93,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     private SslStreamCertificateContext? CertificateFor(string serverName) =>
         _certificates.Find(_forwarder.Routes.SecretsFor(serverName)) ?? _acme.CertificateFor(serverName);
 
-    private async Task WatchUntilCaChangesAsync(CancellationToken cancellationToken)
+    /// <summary>Returns when the watches need a new connection: the CA has changed, or the relay is back.</summary>
+    private async Task WatchAsync(CancellationToken cancellationToken)
     {
         var authorities = ProxyPod.ReadAuthorities();
         using var connection = new ApiConnection(_pod.ConfigTrusting(authorities));
@@ -118,8 +119,15 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         var secrets = new Dictionary<ObjectName, Informer>();
         await Task.WhenAll(synced, ingresses.WhenSynced(forbidden.Task, cancellationToken))
             .WaitAsync(_servers is null ? FirstSyncTimeout : Timeout.InfiniteTimeSpan, _time, cancellationToken);
+        var returning = Task.FromResult(false);
         while (ProxyPod.ReadAuthorities() == authorities)
         {
+            if (returning.IsCompleted)
+            {
+                if (await returning) return;
+                returning = TryReturnToRelayAsync(connection, cancellationToken);
+            }
+
             // Socket completions run inline, so this may be a thread that also serves requests.
             await Task.Yield();
             if (await group.WaitAsync(RetryInterval, cancellationToken))
@@ -147,6 +155,14 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             if (report != _reported) await ReportAsync(client, report, cancellationToken);
             if (_http.IsListening || _https.IsListening) _handover.Offer();
         }
+    }
+
+    // A direct connection is only a fallback: the agent's relay leaves a failed server within seconds.
+    private async Task<bool> TryReturnToRelayAsync(ApiConnection connection, CancellationToken cancellationToken)
+    {
+        if (connection.CurrentServer == _pod.Server) return false;
+        await Task.Delay(RetryInterval, _time, cancellationToken);
+        return await connection.TryMoveAsync(_pod.Server, () => true, cancellationToken);
     }
 
     private async Task<Socket?> InheritAsync(string key, IPEndPoint address, CancellationToken cancellationToken) =>

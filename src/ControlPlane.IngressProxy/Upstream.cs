@@ -41,22 +41,38 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
         };
     }
 
-    /// <summary>Returns a ready endpoint in round-robin order, or else a terminating one, or null.</summary>
+    /// <summary>
+    /// Returns a ready endpoint in round-robin order, or else a terminating one, or null. One that is avoided is used
+    /// only if there is no other of its kind.
+    /// </summary>
     /// <param name="failed">The endpoints to skip, or null.</param>
-    public IPEndPoint? Next(List<IPEndPoint>? failed) => Next(ready, failed) ?? Next(terminating, failed);
+    public IPEndPoint? Next(List<IPEndPoint>? failed, EndpointHealth? health = null) =>
+        Next(ready, failed, health) ?? Next(ready, failed, null)
+            ?? Next(terminating, failed, health) ?? Next(terminating, failed, null);
 
-    private IPEndPoint? Next(IPEndPoint[] endpoints, List<IPEndPoint>? failed)
+    /// <summary>Returns a ready endpoint that is not avoided, or null.</summary>
+    public IPEndPoint? NextHealthy(List<IPEndPoint> failed, EndpointHealth health) => Next(ready, failed, health);
+
+    private IPEndPoint? Next(IPEndPoint[] endpoints, List<IPEndPoint>? failed, EndpointHealth? health)
     {
         if (endpoints.Length == 0) return null;
 
         // A retry does not advance the position, which could send every first attempt to the failed endpoint.
-        var start = failed is null ? Interlocked.Increment(ref _next) : (uint)Random.Shared.Next();
-        for (var i = 0; i < endpoints.Length; i++)
+        if (failed is null)
         {
-            var endpoint = endpoints[(start + i) % endpoints.Length];
-            if (failed?.Contains(endpoint) != true) return endpoint;
+            var next = endpoints[Interlocked.Increment(ref _next) % endpoints.Length];
+            if (health?.IsAvoided(next) != true) return next;
         }
 
-        return null;
+        // Reservoir sampling. Taking the next in order would double the load of one endpoint.
+        IPEndPoint? chosen = null;
+        var count = 0;
+        foreach (var endpoint in endpoints)
+        {
+            if (failed?.Contains(endpoint) == true || health?.IsAvoided(endpoint) == true) continue;
+            if (Random.Shared.Next(++count) == 0) chosen = endpoint;
+        }
+
+        return chosen;
     }
 }

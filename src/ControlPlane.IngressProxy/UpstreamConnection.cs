@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using ControlPlane.Platform;
 
 namespace ControlPlane.IngressProxy;
 
@@ -16,6 +17,8 @@ internal sealed class UpstreamConnection(Socket socket) : IDisposable
     /// <summary>The timestamp at which the connection last entered the pool, or null for a new one.</summary>
     public long? IdleSince { get; set; }
 
+    public Socket Socket => socket;
+
     public bool HasBufferedBytes => _start < _end;
 
     /// <summary>Whether the pod has neither closed the connection nor sent anything that is still unread.</summary>
@@ -28,6 +31,9 @@ internal sealed class UpstreamConnection(Socket socket) : IDisposable
         try
         {
             socket = new(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+
+            // Ends the requests that a host had acknowledged before it died.
+            TcpKeepAlive.Enable(socket, idleSeconds: 10, probeSeconds: 4);
             await socket.ConnectAsync(target).WaitAsync(ConnectTimeout, cancellationToken);
             return socket;
         }
