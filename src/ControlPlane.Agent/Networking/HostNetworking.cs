@@ -77,6 +77,9 @@ internal sealed class HostNetworking(
     // Omits the budgets of policies, which concern only their own namespaces.
     private string? PodWarning => Join(_warning ?? _rules.Warning, _firewall.Warning, Policies.Warning);
 
+    /// <summary>Creates what <see cref="PeerMonitor"/> needs.</summary>
+    public IPeerTraffic NewPeerTraffic() => new TunnelTraffic(_tunnel, _rules, time);
+
     /// <summary>Returns the pod CIDR that is saved in an agent's data directory, or null.</summary>
     public static IPNetwork? SavedPodCidr(string data) =>
         Path.Combine(data, "pod-range") is var file && File.Exists(file) ? Parse(File.ReadAllText(file)) : null;

@@ -77,6 +77,11 @@ internal sealed class NetworkController(
         NetworkWarnings WarningsOf(string component) => new(events, component, network.NodeName);
         tasks.Run("network-events", events.RunAsync);
         tasks.Run("firewall-sync", SyncFirewallLoopAsync);
+        tasks.Run("peer-monitor", async stopping =>
+        {
+            await network.WhenUsed.WaitAsync(stopping);
+            await new PeerMonitor(network.NewPeerTraffic(), time, logger).RunAsync(stopping);
+        });
         tasks.Run("load-balancers",
             new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger).RunAsync);
         tasks.Run("network-policies", new PolicyWatcher(

@@ -27,10 +27,11 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     private readonly string _table = TableOf(data);
     private readonly string _proxyMarkerFile = ProxyMarkerOf(data);
     private readonly Lock _lock = new();
-    private readonly UdpFlows _udpFlows = new(NetlinkSocket.ForRoutes);
+    private readonly StaleFlows _staleFlows = new(NetlinkSocket.ForRoutes);
     private readonly Dictionary<string, ImmutableArray<DnatRule>> _rulesByOwner = [];
     private IPNetwork? _written;
     private ImmutableArray<IPNetwork> _clusterPodCidrs = [IPNetwork.Parse(ClusterNetwork.Pods)];
+    private ImmutableArray<IPNetwork> _unreachable = [];
 
     // The rules that this process last wrote. If null, the kernel's table may be stale or missing.
     private List<DnatRule>? _applied;
@@ -101,6 +102,37 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         }
     }
 
+    /// <summary>Sets the pod CIDRs whose endpoints get no new connections, unless a port has no others.</summary>
+    /// <exception cref="NetlinkException">The update failed. A repeated call tries again.</exception>
+    public void SetUnreachable(ImmutableArray<IPNetwork> ranges)
+    {
+        lock (_lock)
+        {
+            var before = _unreachable;
+            var isAffected = before.Union(ranges).Any(HasTargetIn);
+            _unreachable = ranges;
+            try
+            {
+                if (isAffected && !_isClosed && _written is { } range) Write(range);
+            }
+            catch (NetlinkException)
+            {
+                _unreachable = before;
+                throw;
+            }
+        }
+    }
+
+    /// <summary>Returns whether a rule has a target in a range, even if that is being avoided.</summary>
+    public bool HasTargetIn(IPNetwork range)
+    {
+        lock (_lock)
+        {
+            return _rulesByOwner.Values.SelectMany(own => own).SelectMany(rule => rule.Targets)
+                .Any(target => range.Contains(target.Address));
+        }
+    }
+
     /// <summary>Returns whether a node port or a host port has the port of a load balancer's rule.</summary>
     public bool IsForwarded(DnatRule wanted)
     {
@@ -145,7 +177,8 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     {
         // If two rules claim the same port, the first wins, as with bind(2).
         List<DnatRule> forwards = [.. _rulesByOwner.Values.SelectMany(own => own)
-            .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port))];
+            .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port))
+            .Select(forward => forward.Avoiding(_unreachable))];
         try
         {
             if (_proxies is null) WriteTableWithFallback(range, forwards);
@@ -163,7 +196,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         // Load balancers have sockets of their own.
         _proxies?.Set(forwards.FindAll(forward => forward.PortUse is null));
         _applied = forwards;
-        if (_hasNftables) _udpFlows.DeleteStale(forwards);
+        if (_hasNftables) _staleFlows.DeleteStale(forwards);
     }
 
     // After the kernel's default of 60 s, a response to a client that has shut down its sending side would no longer be

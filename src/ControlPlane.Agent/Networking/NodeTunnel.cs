@@ -100,6 +100,12 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
         }
     }
 
+    /// <summary>Returns the pod CIDR of the other node that has a pod's address, or null.</summary>
+    public IPNetwork? PeerOf(IPAddress pod)
+    {
+        lock (_lock) return _peers.Keys.Where(range => range.Contains(pod)).Cast<IPNetwork?>().FirstOrDefault();
+    }
+
     /// <summary>Removes the tunnel and its routes. Later updates are ignored.</summary>
     public void Clear()
     {

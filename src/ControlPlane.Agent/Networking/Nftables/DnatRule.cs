@@ -57,6 +57,14 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
         return mixed ^ mixed >> 31;
     })!;
 
+    /// <summary>Returns the rule without the targets in some ranges, or itself if none would be left.</summary>
+    public DnatRule Avoiding(ImmutableArray<IPNetwork> ranges)
+    {
+        if (ranges.IsEmpty) return this;
+        var others = Targets.RemoveAll(target => ranges.Any(range => range.Contains(target.Address)));
+        return others.IsEmpty ? this : this with { Targets = others };
+    }
+
     /// <summary>Converts a Kubernetes protocol name to its IP protocol number. Null means TCP.</summary>
     public static byte ProtocolOf(string? name) => name switch
     {

@@ -61,6 +61,41 @@ public sealed class NftablesRulesTests
             AssertArrives(second, 3);
         });
 
+    [Fact]
+    public void An_unanswered_connection_moves_on_when_its_node_is_unreachable_and_an_established_one_stays() =>
+        InOwnNetwork(rules =>
+        {
+            var peer = IPNetwork.Parse("127.1.0.0/24");
+            using TcpListener lost = new(IPAddress.Parse("127.1.0.5"), 80), live = new(IPAddress.Loopback, 80);
+            lost.Start();
+            live.Start();
+            var forward = new DnatRule(ClusterIp, DnatRule.Tcp, 80, [(IPEndPoint)lost.LocalEndpoint]);
+            rules.Set("services", Range, [forward]);
+
+            // The last endpoint is kept.
+            rules.SetUnreachable([peer]);
+            using var established = new TcpClient(AddressFamily.InterNetwork);
+            established.Connect(ClusterIp, 80);
+            using var accepted = lost.AcceptSocket();
+            rules.SetUnreachable([]);
+
+            SilentHost.Silence(lost.Server);
+            using var waiting = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            waiting.Blocking = false;
+            Assert.ThrowsAny<SocketException>(() => waiting.Connect(ClusterIp, 80));
+            forward = forward with { Targets = [.. forward.Targets, (IPEndPoint)live.LocalEndpoint] };
+            rules.Set("services", Range, [forward]);
+            using var conntrack = NetlinkSocket.ForNetfilter();
+            var unanswered = Assert.Single(conntrack.ListUnansweredFlows(isTranslated: true, out _));
+            Assert.Equal(lost.LocalEndpoint, unanswered.Backend);
+
+            rules.SetUnreachable([peer]);
+
+            Assert.True(live.Server.Poll(TimeSpan.FromMilliseconds(TimeoutMilliseconds), SelectMode.SelectRead));
+            established.Client.Send([1]);
+            Assert.Equal(1, accepted.Receive(new byte[1]));
+        });
+
     // 300 ports with affinity need about 20 MB, and the socket's initial buffer has 16.
     [Fact]
     public void A_table_larger_than_the_socket_buffer_is_written() => InOwnNetwork(rules =>
@@ -88,7 +123,7 @@ public sealed class NftablesRulesTests
     public void A_failed_cleanup_of_UDP_flows_is_repeated_until_it_succeeds() => InOwnNetwork(_ =>
     {
         var attempts = 0;
-        var flows = new UdpFlows(() => ++attempts == 1 ? throw new IOException() : NetlinkSocket.ForRoutes());
+        var flows = new StaleFlows(() => ++attempts == 1 ? throw new IOException() : NetlinkSocket.ForRoutes());
         DnatRule[] rules = [new(ClusterIp, DnatRule.Udp, 8125, [new(IPAddress.Loopback, 1)])];
         Assert.Throws<IOException>(() => flows.DeleteStale(rules));
         flows.DeleteStale(rules);

@@ -1,0 +1,81 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Harness;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Agent.Networking;
+
+public sealed class PeerMonitorTests : IPeerTraffic
+{
+    private static readonly IPNetwork Dead = IPNetwork.Parse("10.244.1.0/24"), Live = IPNetwork.Parse("10.244.2.0/24");
+
+    private readonly PeerMonitor _monitor;
+    private readonly List<IPNetwork> _probed = [];
+    private readonly HashSet<IPNetwork> _unanswered = [], _down = [Dead], _withEndpoints = [Dead, Live];
+    private ImmutableArray<IPNetwork> _unreachable = [];
+
+    public PeerMonitorTests() => _monitor = new(this, new FakeTimeProvider(), NullLogger.Instance);
+
+    [Fact]
+    public async Task A_node_is_probed_only_after_an_unanswered_connection_and_avoided_until_it_responds()
+    {
+        await _monitor.CheckAsync(default);
+        Assert.Empty(_probed);
+
+        _unanswered.UnionWith([Dead, Live]);
+        await _monitor.CheckAsync(default);
+        Assert.Equal([Dead], _unreachable);
+
+        _unanswered.Remove(Dead);
+        await _monitor.CheckAsync(default);
+        Assert.Equal([Dead], _unreachable);
+        Assert.Single(_probed, Live);
+
+        _down.Clear();
+        await _monitor.CheckAsync(default);
+        Assert.Empty(_unreachable);
+    }
+
+    [Fact]
+    public async Task A_node_that_the_control_plane_has_removed_from_all_Services_is_forgotten()
+    {
+        _unanswered.Add(Dead);
+        await _monitor.CheckAsync(default);
+        _probed.Clear();
+        _withEndpoints.Remove(Dead);
+        await _monitor.CheckAsync(default);
+        Assert.Empty(_probed);
+        Assert.Empty(_unreachable);
+    }
+
+    [Fact]
+    public async Task A_probe_takes_a_reset_for_a_response_and_silence_for_none()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can listen on the probe's port");
+        var peer = new IPNetwork(IPAddress.Parse($"127.{Random.Shared.Next(100, 200)}.9.0"), 24);
+        using var scratch = new Scratch();
+        var rules = new NftablesRules(scratch.DirectoryPath, TimeProvider.System, NullLogger.Instance);
+        var traffic = new TunnelTraffic(new NodeTunnel(IPAddress.Loopback), rules, TimeProvider.System);
+        using var host = new TcpListener(peer.BaseAddress, 9);
+        host.Start();
+        SilentHost.Silence(host.Server);
+        Assert.False(await traffic.ProbeAsync(peer, TimeSpan.FromMilliseconds(80), default));
+        host.Stop();
+        Assert.True(await traffic.ProbeAsync(peer, TimeSpan.FromMilliseconds(80), default));
+    }
+
+    IEnumerable<IPNetwork> IPeerTraffic.FindUnanswered() => _unanswered;
+
+    Task<bool> IPeerTraffic.ProbeAsync(IPNetwork peer, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        _probed.Add(peer);
+        return Task.FromResult(!_down.Contains(peer));
+    }
+
+    bool IPeerTraffic.HasEndpointsOn(IPNetwork peer) => _withEndpoints.Contains(peer);
+
+    void IPeerTraffic.SetUnreachable(ImmutableArray<IPNetwork> peers) => _unreachable = peers;
+}
