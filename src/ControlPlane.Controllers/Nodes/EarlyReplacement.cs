@@ -41,10 +41,21 @@ internal static class EarlyReplacement
         return template is not null && Applies(pod, template.Template.Spec);
     }
 
+    /// <summary>
+    /// Returns whether only its node's silence makes a pod unready, and the grace period has not ended. An agent gives
+    /// a reason when it reports a pod as not ready.
+    /// </summary>
+    public static bool MayStillServe(Pod pod, Node? node) => node is { IsReady: true }
+        && SilenceOf(node) == Unresponsive && !pod.Metadata.IsBeingDeleted
+        && pod.Status.Conditions.Find("Ready") is { Status: "False", Reason: null or "" };
+
+    /// <summary>Returns the pods on an unresponsive node.</summary>
+    public static IEnumerable<Pod> PodsOn(Node node, World world) =>
+        SilenceOf(node) == Unresponsive ? world.PodsOnNode(node.Metadata.Name) : [];
+
     /// <summary>Returns the owners of the pods on an unresponsive node.</summary>
     public static IEnumerable<ObjectName> OwnersOn<T>(Node node, World world) where T : class, IResource<T> =>
-        SilenceOf(node) != Unresponsive ? [] :
-        from pod in world.PodsOnNode(node.Metadata.Name)
+        from pod in PodsOn(node, world)
         where pod.Metadata.ControllerRef?.Kind == T.Resource.Kind.Kind
         select new ObjectName(pod.Metadata.Namespace, pod.Metadata.ControllerRef!.Name);
 

@@ -12,6 +12,9 @@ namespace ControlPlane.Controllers.Services;
 /// <param name="IsReady">Whether it accepts new connections.</param>
 internal sealed record Backend(Pod Pod, string? Zone, ImmutableArray<EndpointPort> Ports, bool IsReady)
 {
+    /// <summary>Whether it counts as ready and serving although its pod does not.</summary>
+    public bool IsLastResort { get; init; }
+
     /// <summary>Returns null if the pod has no IP address or has finished.</summary>
     /// <param name="node">The pod's node, or null if the pod is unbound or the node was deleted.</param>
     public static Backend? Of(Service service, Pod pod, Node? node)
@@ -25,7 +28,7 @@ internal sealed record Backend(Pod Pod, string? Zone, ImmutableArray<EndpointPor
     public PackedEndpoint ToSlice(Service service) => new(Ports, new SliceEndpoint
     {
         Addresses = [Pod.Status.PodIP!],
-        Conditions = new(IsReady, Pod.IsReady, Pod.Metadata.IsBeingDeleted),
+        Conditions = new(IsReady, Pod.IsReady || IsLastResort, Pod.Metadata.IsBeingDeleted),
         Hostname = HostnameIn(service),
         TargetRef = Reference,
         NodeName = Pod.Spec.NodeName,

@@ -2,6 +2,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Services;
@@ -23,7 +24,7 @@ public sealed class ServiceReconciler : IReconciler<Service>
         .Owns<EndpointSlice>()
         .Watches<Endpoints>(endpoints => [new(endpoints.Metadata.Namespace, endpoints.Metadata.Name)])
         .Watches<Pod>(Selecting, DebounceInterval)
-        .Watches<Node>();
+        .Watches<Node>((node, world) => EarlyReplacement.PodsOn(node, world).SelectMany(pod => Selecting(pod, world)));
 
     public Plan Reconcile(Service resource, World world)
     {
@@ -52,12 +53,19 @@ public sealed class ServiceReconciler : IReconciler<Service>
         }
 
         var backends = SelectorIndexes.PodsOf(resource, world)
-            .Select(pod => Backend.Of(resource, pod, pod.IsBound ? world.Get<Node>(null, pod.Spec.NodeName!) : null))
-            .OfType<Backend>().ToList();
+            .Select(pod => Backend.Of(resource, pod, NodeOf(pod, world))).OfType<Backend>().ToList();
+        if (!backends.Exists(one => one.IsReady)) backends = backends.ConvertAll(one => AsLastResort(one, world));
         SlicePacking.Sync(plan, world, resource, [.. backends.Select(backend => backend.ToSlice(resource))]);
         LegacyEndpoints.Sync(plan, world, resource, backends);
         return plan;
     }
+
+    private static Node? NodeOf(Pod pod, World world) => pod.IsBound ? world.Get<Node>(null, pod.Spec.NodeName!) : null;
+
+    // Early replacement is a guess, which must not take a Service's last endpoints.
+    private static Backend AsLastResort(Backend backend, World world) =>
+        EarlyReplacement.MayStillServe(backend.Pod, NodeOf(backend.Pod, world))
+            ? backend with { IsReady = true, IsLastResort = true } : backend;
 
     // A pod without an IP address is not a backend. If it has just lost its address, this is also called with its old
     // state.

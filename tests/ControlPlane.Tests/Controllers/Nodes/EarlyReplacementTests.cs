@@ -3,9 +3,11 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.ReplicaSets;
+using ControlPlane.Controllers.Services;
 
 namespace ControlPlane.Tests.Controllers.Nodes;
 
@@ -72,6 +74,38 @@ public sealed class EarlyReplacementTests
               ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: web, uid: set, controller: true}]
             spec: {nodeName: {{node}} }
             status: {phase: Running, conditions: [{type: ContainersReady, status: '{{node == "back"}}'}]}
+            """);
+    }
+
+    [Theory]
+    [InlineData("True", "", "False", "10.0.0.1")]
+    [InlineData("True", "", "True", "10.0.0.2")]
+    [InlineData("Unknown", "", "False", "")]
+    [InlineData("True", "ContainersNotReady", "False", "")]
+    public void A_last_endpoint_stays_until_a_replacement_is_ready_or_the_grace_period_ends(
+        string nodeReady, string reason, string replacementReady, string expected)
+    {
+        var service = Parse<Service>("""
+            metadata: {name: web, namespace: ns, uid: service}
+            spec: {selector: {app: web}, clusterIP: 10.96.0.5, ports: [{port: 80}]}
+            """);
+        var node = Parse<Node>($$"""
+            metadata: {name: lost}
+            spec: {taints: [{key: controlplane.dev/silent, value: unresponsive, effect: NoSchedule}]}
+            status: {conditions: [{type: Ready, status: '{{nodeReady}}'}]}
+            """);
+        var world = World.Of(
+            service, node, PodOn("lost", "10.0.0.1", "False", reason), PodOn("a", "10.0.0.2", replacementReady, ""));
+        var serving = new ServiceReconciler().Reconcile(service, world).Steps.OfType<PlanStep.Create>()
+            .Where(step => step.Resource == EndpointSlice.Resource)
+            .SelectMany(step => step.Document.Deserialize(EndpointSlice.TypeInfo)!.Endpoints)
+            .Where(endpoint => endpoint.Conditions is { Ready: true, Serving: true });
+        Assert.Equal(expected, string.Join(' ', serving.Select(endpoint => endpoint.Addresses[0])));
+
+        static Pod PodOn(string node, string address, string ready, string reason) => Parse<Pod>($$"""
+            metadata: {name: {{node}}, uid: {{node}}, namespace: ns, labels: {app: web} }
+            spec: {nodeName: {{node}} }
+            status: {podIP: {{address}}, conditions: [{type: Ready, status: '{{ready}}', reason: '{{reason}}'}]}
             """);
     }
 
