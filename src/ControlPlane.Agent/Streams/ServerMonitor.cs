@@ -6,8 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Agent.Streams;
 
 /// <summary>
-/// Moves the agent's connection when its server goes silent or requests it. The connection stays until another server
-/// has responded, so an outage of all servers closes nothing.
+/// Moves the agent's connection when its server goes silent, is stale or requests it. The connection stays until
+/// another server is ready, so an outage of all servers closes nothing.
 /// </summary>
 internal sealed class ServerMonitor(ApiConnection connection, TimeProvider time, ILogger logger)
 {
@@ -18,7 +18,11 @@ internal sealed class ServerMonitor(ApiConnection connection, TimeProvider time,
     // A server cannot know that this agent fails to reach the target, and keeps asking.
     private static readonly TimeSpan MoveIntervalMin = TimeSpan.FromMinutes(1);
 
-    private volatile bool _expectsKeepAlives;
+    // If no server was ready for this many intervals, the cluster has probably lost its quorum, so ask less often.
+    private const int EagerSearchesMax = 5, SearchIntervals = 4;
+
+    private volatile bool _expectsKeepAlives, _isStale;
+    private int _staleCount;
     private int _silentCount;
     private string? _requested;
 
@@ -30,12 +34,14 @@ internal sealed class ServerMonitor(ApiConnection connection, TimeProvider time,
         if (message.Settings is not { } settings) return;
         connection.Affinity!.Pace = Saturating.Seconds(Math.Clamp(settings.KeepAliveSeconds, 1, 60));
         _expectsKeepAlives = settings.KeepAliveSeconds > 0;
+        _isStale = settings.IsStale;
     }
 
     /// <summary>Called when the stream has ended. The connection then searches for a server itself.</summary>
     public void OnClosed()
     {
         _expectsKeepAlives = false;
+        _isStale = false;
         _requested = null;
     }
 
@@ -45,7 +51,9 @@ internal sealed class ServerMonitor(ApiConnection connection, TimeProvider time,
         {
             await Task.Delay(connection.Affinity!.Pace, time, cancellationToken);
             Interlocked.Increment(ref _silentCount);
-            if (IsSilent()) await LeaveAsync(cancellationToken);
+            _staleCount = _isStale ? _staleCount + 1 : 0;
+            if (_staleCount > EagerSearchesMax && _staleCount % SearchIntervals != 0) continue;
+            if (MustLeave()) await LeaveAsync(cancellationToken);
             else if (Interlocked.Exchange(ref _requested, null) is { } url
                 && !(movedAt is { } last && time.GetElapsedTime(last) < MoveIntervalMin)
                 && connection.Servers.FirstOrDefault(server => server.AbsoluteUri == url) is { } target)
@@ -56,15 +64,16 @@ internal sealed class ServerMonitor(ApiConnection connection, TimeProvider time,
         }
     }
 
-    private bool IsSilent() => _expectsKeepAlives && Volatile.Read(ref _silentCount) >= SilentIntervalsMax;
+    private bool MustLeave() => _isStale || _expectsKeepAlives && Volatile.Read(ref _silentCount) >= SilentIntervalsMax;
 
     private async Task LeaveAsync(CancellationToken cancellationToken)
     {
-        var silent = connection.CurrentServer;
-        foreach (var other in connection.Servers.Where(server => server != silent && IsSilent()))
+        var left = connection.CurrentServer;
+        var problem = _isStale ? "not current" : "not responding";
+        foreach (var other in connection.Servers.Where(server => server != left && MustLeave()))
         {
-            if (!await TryMoveAsync(other, IsSilent, cancellationToken)) continue;
-            logger.LogWarning("server {Silent} is not responding; moved to {Other}", silent.Authority, other.Authority);
+            if (!await TryMoveAsync(other, MustLeave, cancellationToken)) continue;
+            logger.LogWarning("server {Left} is {Problem}; moved to {Other}", left.Authority, problem, other.Authority);
             return;
         }
     }

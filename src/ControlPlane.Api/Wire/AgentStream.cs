@@ -99,6 +99,9 @@ public sealed record AgentSettings(double NodeGraceSeconds)
     /// About how often the server sends a message on an agent's only stream, or 0 if it is the only server.
     /// </summary>
     public double KeepAliveSeconds { get; init; }
+
+    /// <summary>Whether the server is not current, so that the agent should move to one that is.</summary>
+    public bool IsStale { get; init; }
 }
 
 /// <summary>A node heartbeat that is not written to the store (ADR 10).</summary>

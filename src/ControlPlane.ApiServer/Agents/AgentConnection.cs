@@ -58,11 +58,12 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     }
 
     /// <summary>Sends the settings if they have changed, or if a keep-alive is due.</summary>
-    public void KeepAlive()
+    /// <param name="isKeepAlive">False to send only a change.</param>
+    public void SendSettings(bool isKeepAlive)
     {
         // The margin lets the leader's pings take the place of keep-alives.
         var settings = connections.Settings;
-        var isDue = IsOnlyStream && settings.KeepAliveSeconds > 0
+        var isDue = isKeepAlive && IsOnlyStream && settings.KeepAliveSeconds > 0
             && connections.Time.GetElapsedTime(_sentAt).TotalSeconds > 1.2 * settings.KeepAliveSeconds;
         if (isDue || settings != _settings) Post(new() { Settings = _settings = settings });
     }

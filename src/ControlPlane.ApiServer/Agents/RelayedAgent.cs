@@ -6,7 +6,6 @@ using ControlPlane.Platform;
 namespace ControlPlane.ApiServer.Agents;
 
 /// <summary>An agent's stream to another server.</summary>
-/// <param name="unlinked">Canceled when the link to that server is lost.</param>
 internal sealed class RelayedAgent(
     long id, RelayLink link, RelayClient client, TimeProvider time, CancellationToken unlinked) : IAgent
 {
@@ -21,6 +20,9 @@ internal sealed class RelayedAgent(
     private long _pingedAt;
 
     public required long ConnectedAt { get; init; }
+
+    /// <summary>Canceled when the link to the other server is lost.</summary>
+    public CancellationToken Unlinked => unlinked;
 
     public bool HasPing => true;
 

@@ -26,6 +26,9 @@ internal sealed record PipelineContext(
 
     public VersionGate Versions { get; } = VersionGate.Attach(Store);
 
+    /// <summary>Reports a current server unless a host runs it.</summary>
+    public StalenessMonitor Staleness { get; } = new(Store, Time);
+
     /// <summary>Serializes writes that update the same quotas.</summary>
     public KeyedLock Locks { get; } = new();
 

@@ -14,6 +14,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Http;
@@ -197,6 +198,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             var coordinator = new RelayCoordinator(
                 connections, pipeline.Context, options.PeerTls, logging.CreateLogger<RelayCoordinator>());
             tasks.Run("relay-coordinator", stopping => coordinator.RunAsync(() => bootstrap.IsDone, stopping));
+            MonitorStaleness(pipeline.Context.Staleness, options.ElectionTimeout, tasks, logging);
             return new ApiServerHost(
                 app, pipeline, tasks, bootstrap, logs, sessions, identities, aggregator, addresses, images)
             {
@@ -295,6 +297,14 @@ public sealed class ApiServerHost : IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await StopAsync(CancellationToken.None);
 
+    private static void MonitorStaleness(
+        StalenessMonitor monitor, TimeSpan electionTimeout, TaskSupervisor tasks, ILoggerFactory logging)
+    {
+        var timeout = (3 * electionTimeout) + TimeSpan.FromSeconds(1);
+        var logger = logging.CreateLogger<StalenessMonitor>();
+        tasks.Run("staleness-monitor", stopping => monitor.RunAsync(timeout, logger, stopping));
+    }
+
     private static ApiPipeline PreparePipeline(ApiServerOptions options, IReplicatedStore store)
     {
         var logger = (options.Logging ?? NullLoggerFactory.Instance).CreateLogger<ApiPipeline>();
@@ -352,7 +362,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new UsageHistoryEndpoint(new UsageHistoryReader(pipeline, agents)),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
-                options, store, pipeline.Feeds, bootstrap, metrics,
+                options, store, pipeline.Feeds, pipeline.Context.Staleness, bootstrap, metrics,
                 new MemberEndpoint(store, store as IMemberOperations, images),
                 options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null,
                 new IssuerEndpoint(pipeline, identities.Issuer, address),

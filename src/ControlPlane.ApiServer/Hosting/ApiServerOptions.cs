@@ -79,6 +79,9 @@ public sealed record ApiServerOptions
     /// <summary>The default pod tolerations and the node lease grace period.</summary>
     public NodeLossTimes NodeLoss { get; init; } = new();
 
+    /// <summary>The store's election timeout. A server is stale after three of them and a second.</summary>
+    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
+
     /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
     public RangeSettings Ranges { get; init; } = new();
 

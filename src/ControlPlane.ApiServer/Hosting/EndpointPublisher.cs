@@ -28,6 +28,8 @@ internal sealed class EndpointPublisher(
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
 
+    private readonly StuckMembers _stuck = new();
+
     private ListedServer Self => new(host, port, store.Leadership.Self.ToString(), IsReady: true);
 
     private TimeProvider Time => pipeline.Context.Time;
@@ -42,6 +44,10 @@ internal sealed class EndpointPublisher(
         while (true)
         {
             await Task.Delay(Interval, Time, cancellationToken);
+            _stuck.Update(store.Members);
+
+            // It would list itself as ready, and judge the others by old state.
+            if (pipeline.Context.Staleness.Reason is not null) continue;
             try
             {
                 await SyncOnceAsync(cancellationToken);
@@ -107,7 +113,11 @@ internal sealed class EndpointPublisher(
     }
 
     private Dictionary<string, bool> Members() => store.Members.ToDictionary(
-        member => member.Id.ToString(), member => !(Time.GetUtcNow() - member.UnreachableSince > SilenceMax));
+        member => member.Id.ToString(), member => member.Id == store.Leadership.Self || IsReady(member));
+
+    // The store derives UnreachableSince from its ticks anew at each one, so a step of the clock does not last.
+    private bool IsReady(MemberStatus member) =>
+        !_stuck.Contains(member.Id) && !(Time.GetUtcNow() - member.UnreachableSince > SilenceMax);
 
     private async Task<bool> RespondsAsync(string otherHost, int otherPort, CancellationToken cancellationToken)
     {

@@ -81,15 +81,17 @@ internal sealed class RelayCoordinator(
             NodeGraceSeconds = _subscriptions.Select(one => one.GraceSeconds).Append(connections.GraceSeconds).Min(),
             Relays = isAlone || !isReady || (canRelay && !isBlocked),
             KeepAliveSeconds = isAlone ? 0 : KeepAliveSeconds(),
+            IsStale = context.Staleness.Reason is not null,
             Url = listed.Find(one => one.Member == self) is { } own ? UrlOf(own).AbsoluteUri : null,
         };
         connections.Expire();
 
-        // An isolated server sends no keep-alives, so that its agents look for another one.
-        if (!hasLeader && _subscriptions.TrueForAll(one => one.Uptime is null)) return;
+        // A stale or isolated server sends no keep-alives, so that agents of any release look for another one.
+        var isIsolated = !hasLeader && _subscriptions.TrueForAll(one => one.Uptime is null);
+        var isUsable = !isIsolated && !connections.Settings.IsStale;
         var local = connections.Local;
-        foreach (var agent in local) agent.KeepAlive();
-        Rebalance(local.FindAll(agent => agent.IsOnlyStream));
+        foreach (var agent in local) agent.SendSettings(isKeepAlive: isUsable);
+        if (isUsable) Rebalance(local.FindAll(agent => agent.IsOnlyStream));
     }
 
     private static Uri UrlOf(ListedServer server) => new UriBuilder("https", server.Host, server.Port).Uri;

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Identities;
 using ControlPlane.ApiServer.Telemetry;
@@ -17,6 +18,7 @@ internal sealed class ServerEndpoint(
     ApiServerOptions options,
     IReplicatedStore store,
     WatchFeeds feeds,
+    StalenessMonitor staleness,
     Bootstrap bootstrap,
     MetricsPage metrics,
     MemberEndpoint members,
@@ -113,6 +115,7 @@ internal sealed class ServerEndpoint(
 
     private async Task<string?> CheckStoreAsync(CancellationToken cancellationToken)
     {
+        if (staleness.Reason is { } reason) return $"this server is not current: {reason}";
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(HealthTimeout);
         try

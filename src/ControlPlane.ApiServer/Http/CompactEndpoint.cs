@@ -66,9 +66,10 @@ internal sealed class CompactEndpoint(PipelineContext context, CancellationToken
 
     private async Task WatchAsync(HttpContext http, CompactFeed feed, long after)
     {
+        var stale = context.Staleness.RequireCurrent();
         using var timeout = new CancellationTokenSource(WatchEndpoint.DurationOf(http.Request), context.Time);
         using var ending =
-            CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping, timeout.Token);
+            CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping, stale, timeout.Token);
         try
         {
             await feed.WatchAsync(after, http.Request.Flag("deltas"), async bytes =>
@@ -80,7 +81,7 @@ internal sealed class CompactEndpoint(PipelineContext context, CancellationToken
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)
         {
-            // Timeout, disconnect or shutdown.
+            // Timeout, disconnect, shutdown or staleness.
         }
     }
 }

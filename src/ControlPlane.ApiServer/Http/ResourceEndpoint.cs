@@ -94,6 +94,7 @@ internal sealed class ResourceEndpoint(
         }
 
         if (reviews.Handles(target.Resource)) return ReviewAsync(http, target, caller, cancellationToken);
+        if (verb is not ("get" or "list" or "watch")) pipeline.Context.Staleness.RequireWritable();
         return compact.TryServe(http, target, verb) ?? verb switch
         {
             "get" => GetAsync(http, target, cancellationToken),

@@ -14,7 +14,7 @@ namespace ControlPlane.ApiServer.Http;
 
 /// <summary>
 /// Serves watches over HTTP or WebSocket. A watch ends when it times out, the client disconnects, its revision is
-/// compacted, or the server stops.
+/// compacted, or the server stops or becomes stale.
 /// </summary>
 internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter responses, CancellationToken stopping)
 {
@@ -47,7 +47,8 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
         var frames = new WatchFrames(selection.Resource, form, pipeline.Context.Time);
         var start = new WatchStart(revision, request.Text("sendInitialEvents"), request.Flag("allowWatchBookmarks"));
 
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+        var stale = pipeline.Context.Staleness.RequireCurrent();
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping, stale);
         await using var timeout = pipeline.Context.Time.CreateTimer(
             static state => ((CancellationTokenSource)state!).Cancel(), ending, DurationOf(request),
             Timeout.InfiniteTimeSpan);
@@ -82,7 +83,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)
         {
-            // Timeout, disconnect or shutdown. As in Kubernetes, the stream ends without an error event.
+            // Timeout, disconnect, shutdown or staleness. As in Kubernetes, the stream ends without an error event.
             return;
         }
 

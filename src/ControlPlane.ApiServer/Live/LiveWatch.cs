@@ -61,10 +61,17 @@ internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
             await pipeline.WatchAsync(selection, afterRevision.Value, cancellationToken, isConverted: true);
         await using var cancelled = cancellationToken.UnsafeRegister(
             static state => ((WatchCursor)state!).Wake(), cursor);
+        var stale = pipeline.Context.Staleness.RequireCurrent();
+        await using var staled = stale.UnsafeRegister(static state => ((WatchCursor)state!).Wake(), cursor);
         var changes = new List<SelectedChange>();
         var pending = new Coalescer();
         while (!cancellationToken.IsCancellationRequested)
         {
+            if (stale.IsCancellationRequested)
+            {
+                throw ApiErrors.ServiceUnavailable("this server has fallen behind; watch again, on any server");
+            }
+
             // Coalesce the changes that arrived while the previous events were being sent.
             while (pending.Count < ChangesMax && Read(cursor, changes))
             {

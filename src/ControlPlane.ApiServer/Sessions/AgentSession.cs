@@ -10,13 +10,15 @@ namespace ControlPlane.ApiServer.Sessions;
 /// A WebSocket to an agent for one process or one TCP connection in a pod; see <see cref="PodSession"/>. Disposing it
 /// closes the process's streams.
 /// </summary>
-internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
+/// <param name="lost">Fails the socket. A session has no timeout of its own, because its reader may pause.</param>
+internal sealed class AgentSession(WebSocket socket, CancellationToken lost = default) : IAsyncDisposable
 {
     // Agents close the session of a larger request without responding.
     private const int RequestSizeMaxBytes = 1024 * 1024;
 
     private const int ResponseSizeMaxBytes = 64 * 1024;
 
+    private readonly CancellationTokenRegistration _lost = lost.Register(socket.Abort);
     private readonly SemaphoreSlim _sending = new(1, 1);
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -81,6 +83,7 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
     public void Abort()
     {
         // The agent treats an aborted session like a closed one.
+        _lost.Unregister();
         socket.Abort();
         socket.Dispose();
         _disposed.TrySetResult();

@@ -51,7 +51,8 @@ internal sealed class AgentSessions(
                 + " try again when it reconnects");
         }
 
-        var session = agent is RelayedAgent relayed ? new(await relayed.DialSessionAsync(node, cancellationToken))
+        var session = agent is RelayedAgent relayed
+            ? new(await relayed.DialSessionAsync(node, cancellationToken), relayed.Unlinked)
             : await DialAsync((AgentConnection)agent, node, cancellationToken);
         try
         {

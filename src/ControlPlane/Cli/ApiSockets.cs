@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Net.WebSockets;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -13,7 +14,11 @@ internal static class ApiSockets
     {
         // A handler per socket picks up rotated CAs. An upgraded connection outlives its handler.
         using var http = new HttpMessageInvoker(HttpHandlers.Create(
-            ClientTls.Of(config), HttpHandlers.ProxyFor(address), handler => handler.ConnectTimeout = connectTimeout));
+            ClientTls.Of(config), HttpHandlers.ProxyFor(address), handler =>
+            {
+                handler.ConnectTimeout = connectTimeout;
+                handler.ConnectCallback = DialAsync;
+            }));
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
         configure(socket.Options);
@@ -22,6 +27,23 @@ internal static class ApiSockets
         {
             await socket.ConnectAsync(address, http, cancellationToken);
             return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    private static async ValueTask<Stream> DialAsync(
+        SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
+            TcpKeepAlive.Enable(socket, idleSeconds: 10, probeSeconds: 3);
+            return new NetworkStream(socket, ownsSocket: true);
         }
         catch
         {

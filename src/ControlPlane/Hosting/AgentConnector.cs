@@ -61,7 +61,9 @@ internal sealed class AgentConnector : IAsyncDisposable
         {
             options.SetRequestHeader("Host", HttpHandlers.ResumableHostOf(address));
             // No keep-alive timeout for sessions: the server sends nothing while a user is reading a page of output.
-            if (address.AbsolutePath != PodSession.Path) options.KeepAliveTimeout = TimeSpan.FromSeconds(15);
+            // TCP keepalive detects a dead server instead, which it does only while nothing else is sent.
+            if (address.AbsolutePath == PodSession.Path) options.KeepAliveInterval = TimeSpan.Zero;
+            else options.KeepAliveTimeout = TimeSpan.FromSeconds(15);
         }, cancellationToken);
     }
 }
