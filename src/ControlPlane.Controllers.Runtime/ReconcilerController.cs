@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Client.Logging;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Runtime;
 
@@ -84,7 +85,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
     /// <summary>Records the outcome of a plan, and decides when to reconcile the object again.</summary>
     protected SyncResult ResultOf(ObjectName key, Plan plan, PlanOutcome outcome, CacheWorld world)
     {
-        var now = world.Now;
+        var now = Context.Time.GetUptime();
         TrackWrites(key, outcome.Writes, now);
         Context.ReportFailures(Name, key, plan);
         if (outcome is PlanOutcome.Rejected || plan.Failures.Count > 0) ControllerMetrics.CountError(Name);
@@ -111,7 +112,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         var writes = new Dictionary<GroupVersionKind, long>(_ownWrites.GetValueOrDefault(key)?.Revisions
             ?? ImmutableDictionary<GroupVersionKind, long>.Empty);
         writes[T.Resource.Kind] = Math.Max(item.ResourceVersion, writes.GetValueOrDefault(T.Resource.Kind));
-        TrackWrites(key, writes, Context.Time.GetUtcNow());
+        TrackWrites(key, writes, Context.Time.GetUptime());
     }
 
     private void Subscribe(Interest.Source source, bool enqueuesAll)
@@ -207,8 +208,8 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
     {
         while (true)
         {
-            var now = Context.Time.GetUtcNow();
-            var world = new CacheWorld(_informers, now, CreateRejection(key, now)) { OwnedKinds = _owned };
+            var rejection = CreateRejection(key, Context.Time.GetUptime());
+            var world = new CacheWorld(_informers, Context.Time.GetUtcNow(), rejection) { OwnedKinds = _owned };
             var revision = world.VersionOf(T.Resource, key);
             var behind = _current.FirstOrDefault(informer => world.RevisionOf(informer.Resource) < revision);
             if (behind is null || !await behind.CatchUpAsync(revision, cancellationToken)) return world;
@@ -221,7 +222,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         foreach (var informer in _triggers)
         {
             // The watch event for the write requeues the key. The delay is only a fallback.
-            var remaining = writes.Until - Context.Time.GetUtcNow();
+            var remaining = writes.Until - Context.Time.GetUptime();
             if (writes.Revisions.TryGetValue(informer.Resource.Kind, out var revision)
                 && informer.Revision < revision && remaining > TimeSpan.Zero)
             {
@@ -233,12 +234,12 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         return null;
     }
 
-    private void TrackWrites(ObjectName key, IReadOnlyDictionary<GroupVersionKind, long> writes, DateTimeOffset now)
+    private void TrackWrites(ObjectName key, IReadOnlyDictionary<GroupVersionKind, long> writes, TimeSpan now)
     {
         if (writes.Count > 0) _ownWrites[key] = new(writes, now + OwnWritesTimeout);
     }
 
-    private string? CreateRejection(ObjectName key, DateTimeOffset now)
+    private string? CreateRejection(ObjectName key, TimeSpan now)
     {
         if (!_heldCreates.TryGetValue(key, out var held)) return null;
         if (held.Until > now) return held.Rejection;
@@ -246,7 +247,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         return null;
     }
 
-    private TimeSpan? HeldFor(ObjectName key, DateTimeOffset now) =>
+    private TimeSpan? HeldFor(ObjectName key, TimeSpan now) =>
         _heldCreates.TryGetValue(key, out var held) ? held.Until - now : null;
 
     private static TimeSpan? Soonest(TimeSpan? one, TimeSpan? other) => one is null || other < one ? other ?? one : one;
@@ -257,7 +258,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         var isExpected = rejected.Status.IsNamespaceGone && rejected.Subject.Namespace == key.Namespace;
         if (!isExpected) ReportRejection(key, rejected, delay);
         if (!rejected.IsCreate) return;
-        _heldCreates[key] = new(Context.Time.GetUtcNow() + delay, rejected.Status.Message);
+        _heldCreates[key] = new(Context.Time.GetUptime() + delay, rejected.Status.Message);
         // Requeue immediately so that the rest of the plan runs without creates. Do so only once: a reconciler that
         // ignores MayCreate would otherwise spin.
         if (couldCreate) Queue.Add(key);
@@ -269,7 +270,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         _heldCreates.TryRemove(key, out _);
     }
 
-    private sealed record HeldCreates(DateTimeOffset Until, string Rejection);
+    private sealed record HeldCreates(TimeSpan Until, string Rejection);
 
-    private sealed record OwnWrites(IReadOnlyDictionary<GroupVersionKind, long> Revisions, DateTimeOffset Until);
+    private sealed record OwnWrites(IReadOnlyDictionary<GroupVersionKind, long> Revisions, TimeSpan Until);
 }

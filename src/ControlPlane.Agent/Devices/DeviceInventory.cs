@@ -19,7 +19,7 @@ internal sealed class DeviceEndpoint(DevicePlugin.DevicePluginClient client, Dev
     /// <summary>Null until the plug-in has sent its list.</summary>
     public IReadOnlyList<DeviceHealth>? Devices { get; set; }
 
-    public DateTimeOffset? LostAt { get; set; }
+    public TimeSpan? LostAt { get; set; }
 
     public IEnumerable<string> Healthy => (LostAt is null ? Devices ?? [] : [])
         .Where(device => device.Health == "Healthy").Select(device => device.Id);
@@ -41,13 +41,13 @@ internal sealed partial class DeviceInventory : IPluginHandler
     private readonly string _namesFile;
     private readonly TaskSupervisor _tasks;
     private readonly TimeProvider _time;
-    private readonly DateTimeOffset _startedAt;
+    private readonly TimeSpan _startedAt;
 
     public DeviceInventory(string data, TaskSupervisor tasks, TimeProvider time)
     {
         _tasks = tasks;
         _time = time;
-        _startedAt = time.GetUtcNow();
+        _startedAt = time.GetUptime();
         _namesFile = Path.Combine(data, "device-resources");
         foreach (var name in File.Exists(_namesFile) ? File.ReadAllLines(_namesFile) : []) _endpoints[name] = null;
     }
@@ -106,7 +106,7 @@ internal sealed partial class DeviceInventory : IPluginHandler
     /// <summary>Sets the resources in a Node's status, or in a patch for it.</summary>
     public void AddTo(JsonObject status)
     {
-        var now = _time.GetUtcNow();
+        var now = _time.GetUptime();
         foreach (var (name, endpoint) in _endpoints.ToArray().OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             if (endpoint?.Devices is null && now - _startedAt < StartGracePeriod) continue;
@@ -132,7 +132,7 @@ internal sealed partial class DeviceInventory : IPluginHandler
         }
         finally
         {
-            if (!stopping.IsCancellationRequested) endpoint.LostAt = _time.GetUtcNow();
+            if (!stopping.IsCancellationRequested) endpoint.LostAt = _time.GetUptime();
             channel.Dispose();
         }
     }

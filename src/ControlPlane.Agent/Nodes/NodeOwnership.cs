@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;
@@ -71,7 +72,7 @@ internal sealed class NodeOwnership(IResourceClient client, TimeProvider time, I
         logger.LogInformation(
             "node {Node} belongs to another agent; waiting up to {Seconds:0} s to see if that agent is alive",
             node, timeout.TotalSeconds);
-        for (var end = time.GetUtcNow() + timeout; time.GetUtcNow() < end;)
+        for (var end = time.GetUptime() + timeout; time.GetUptime() < end;)
         {
             await TouchAsync(node, cancellationToken);
             await Task.Delay(PollInterval, time, cancellationToken);

@@ -141,14 +141,14 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     private async Task RenewOnScheduleAsync(List<ManagedNode> nodes, double offset, RenewalSchedule schedule,
         CancellationToken cancellationToken)
     {
-        for (var round = _time.GetUtcNow(); ; round += schedule.Interval)
+        for (var round = _time.GetUptime(); ; round += schedule.Interval)
         {
             for (var index = 0; index < nodes.Count; index++)
             {
                 // Node k of n is due at k/n of the interval.
                 var due = round + (schedule.Interval * ((index + offset) / nodes.Count));
                 // Skip nodes that need no renewal without setting a timer for each.
-                if (index > 0 && due - _time.GetUtcNow() < schedule.Interval / 4 && CanSkipRenewal(nodes[index], due))
+                if (index > 0 && due - _time.GetUptime() < schedule.Interval / 4 && CanSkipRenewal(nodes[index], due))
                 {
                     continue;
                 }
@@ -158,7 +158,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             }
 
             // After a long outage, do not catch up on missed rounds.
-            var now = _time.GetUtcNow();
+            var now = _time.GetUptime();
             if (now > round + (2 * schedule.Interval)) round = now - schedule.Interval;
         }
     }
@@ -167,13 +167,14 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     /// Returns whether an acknowledged heartbeat replaces the renewal that is due. If acknowledgments stop, the next
     /// renewal comes within three intervals of the last acknowledged heartbeat, and the grace period is four.
     /// </summary>
-    private bool CanSkipRenewal(ManagedNode managed, DateTimeOffset due)
+    private bool CanSkipRenewal(ManagedNode managed, TimeSpan due)
     {
         if (managed.LastAck is not { } ack) return false;
-        if (ack.SentAt > managed.RenewedAt) managed.RenewedAt = managed.CheckedAt = ack.SentAt;
+        var sentAt = new TimeSpan(ack.SentAt.UtcTicks);
+        if (sentAt > managed.RenewedAt) managed.RenewedAt = managed.CheckedAt = sentAt;
         // The leader acknowledges only ready nodes, so an outage before that left no status to repair.
-        if (ack.SentAt > managed.LeaseWrittenAt) managed.HasFailed = false;
-        return due - ack.SentAt < 2 * _schedule.Interval && due - managed.LeaseWrittenAt < LeaseIntervalOf(managed)
+        if (sentAt > managed.LeaseWrittenAt) managed.HasFailed = false;
+        return due - sentAt < 2 * _schedule.Interval && due - managed.LeaseWrittenAt < LeaseIntervalOf(managed)
             && !managed.HasFailed && !HasPressureChanged(managed);
     }
 
@@ -196,9 +197,9 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 
     /// <returns>False if the renewal interval changed during the wait.</returns>
     private async Task<bool> WaitUntilAsync(
-        DateTimeOffset due, RenewalSchedule schedule, CancellationToken cancellationToken)
+        TimeSpan due, RenewalSchedule schedule, CancellationToken cancellationToken)
     {
-        var wait = due - _time.GetUtcNow();
+        var wait = due - _time.GetUptime();
         if (wait > TimeSpan.Zero)
         {
             using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -261,14 +262,15 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 
     private async Task RegisterOnceAsync(ManagedNode managed, CancellationToken cancellationToken)
     {
-        var now = _time.GetUtcNow();
+        var now = _time.GetUptime();
+        var wallTime = _time.GetUtcNow();
         ResourceObject node;
         var isNew = true;
         try
         {
             managed.Pressure = _pressure();
             var identity = await WithFeaturesAsync(managed.Identity, cancellationToken);
-            var document = Bytes(NodeDocument.Create(identity, _options.AgentId, managed.Pressure, now));
+            var document = Bytes(NodeDocument.Create(identity, _options.AgentId, managed.Pressure, wallTime));
             node = await _client.CreateAsync(Node.Resource, null, document, WriteQuery.Default, cancellationToken);
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
@@ -303,10 +305,10 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         try
         {
             // A suspended process misses renewals without seeing any error.
-            var missedRenewals = managed.HasFailed || _time.GetUtcNow() - managed.RenewedAt >= _schedule.GracePeriod;
+            var missedRenewals = managed.HasFailed || _time.GetUptime() - managed.RenewedAt >= _schedule.GracePeriod;
             await RenewLeaseAsync(managed, cancellationToken);
             missedRenewals = missedRenewals || await IsMarkedNotReadyAsync(managed, cancellationToken);
-            var statusAge = _time.GetUtcNow() - managed.StatusWrittenAt;
+            var statusAge = _time.GetUptime() - managed.StatusWrittenAt;
             if (missedRenewals || HasPressureChanged(managed)
                 || (statusAge >= _options.StatusInterval
                     && statusAge / RenewalsPerStatusMin >= LeaseIntervalOf(managed)))
@@ -316,7 +318,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             }
 
             managed.HasFailed = false;
-            managed.RenewedAt = _time.GetUtcNow();
+            managed.RenewedAt = _time.GetUptime();
         }
         catch (ApiException rejection) when (rejection.IsNotFound)
         {
@@ -338,7 +340,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     /// </summary>
     private async Task<bool> IsMarkedNotReadyAsync(ManagedNode managed, CancellationToken cancellationToken)
     {
-        var now = _time.GetUtcNow();
+        var now = _time.GetUptime();
         if (now - managed.CheckedAt < _schedule.GracePeriod) return false;
         var node = (await _client.GetAsync(KeyOf(managed), cancellationToken)).As<Node>();
         managed.CheckedAt = now;
@@ -355,7 +357,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         var node = await _client.PatchAsync(
             KeyOf(managed), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
         if (!managed.Identity.IsSimulated) _onNodeRead(node.As<Node>());
-        managed.StatusWrittenAt = now;
+        managed.StatusWrittenAt = _time.GetUptime();
         managed.Pressure = pressure;
     }
 
@@ -369,8 +371,8 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 
     private async Task RenewLeaseAsync(ManagedNode managed, CancellationToken cancellationToken)
     {
-        managed.LeaseWrittenAt = _time.GetUtcNow();
-        var now = Timestamps.FormatMicro(managed.LeaseWrittenAt);
+        managed.LeaseWrittenAt = _time.GetUptime();
+        var now = Timestamps.FormatMicro(_time.GetUtcNow());
         var key = new ResourceKey(Lease.Resource, LeaseNamespace, managed.Identity.Name);
         var seconds = (int)_schedule.GracePeriod.TotalSeconds;
         if (managed.LeaseSeconds == seconds)
@@ -451,6 +453,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         public TaskCompletionSource Changed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 
+    /// <summary>Its times are those of the monotonic clock.</summary>
     private sealed class ManagedNode(NodeIdentity identity)
     {
         public NodeIdentity Identity => identity;
@@ -460,7 +463,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         /// <summary>The duration in the node's Lease, or null if the Lease does not exist.</summary>
         public int? LeaseSeconds { get; set; }
 
-        public DateTimeOffset LeaseWrittenAt { get; set; }
+        public TimeSpan LeaseWrittenAt { get; set; }
 
         /// <summary>
         /// The leader's last heartbeat response. Null if there was none or the leader requested a Lease renewal.
@@ -473,16 +476,16 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         /// <summary>Whether the last renewal failed.</summary>
         public bool HasFailed { get; set; }
 
-        public DateTimeOffset StatusWrittenAt { get; set; }
+        public TimeSpan StatusWrittenAt { get; set; }
 
         /// <summary>The last reported pressure conditions.</summary>
         public NodePressure Pressure { get; set; }
 
         /// <summary>When the Node's readiness was last checked.</summary>
-        public DateTimeOffset CheckedAt { get; set; }
+        public TimeSpan CheckedAt { get; set; }
 
         /// <summary>The time of the last successful renewal or acknowledged heartbeat.</summary>
-        public DateTimeOffset RenewedAt { get; set; }
+        public TimeSpan RenewedAt { get; set; }
     }
 }
 

@@ -154,7 +154,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             var wereRegistered = _settings.WhenRegistered.IsCompleted;
             foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
             {
-                var heartbeat = new NodeBeat(_settings.Time.GetUtcNow(), index * NodesMax, nodes);
+                // The server only echoes the time, so it can be that of the monotonic clock.
+                var sentAt = new DateTimeOffset(_settings.Time.GetUptime().Ticks, TimeSpan.Zero);
+                var heartbeat = new NodeBeat(sentAt, index * NodesMax, nodes);
                 await session.SendAsync(new() { Beat = heartbeat }, cancellationToken);
             }
 

@@ -45,7 +45,7 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
     private bool IsAllowed(string key, DateTimeOffset now)
     {
         var bucket = _buckets.GetValueOrDefault(key, new(BurstMax, now));
-        var refilled = Math.Min(BurstMax, bucket.Left + (now - bucket.At) / RefillTime);
+        var refilled = Math.Min(BurstMax, bucket.Left + Math.Max(0, (now - bucket.At) / RefillTime));
         var isAllowed = refilled >= 1;
         _buckets[key] = new(isAllowed ? refilled - 1 : refilled, now);
         return isAllowed;

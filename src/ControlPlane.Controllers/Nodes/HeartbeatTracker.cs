@@ -8,13 +8,14 @@ using ControlPlane.Api.Wire;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Nodes;
 
 /// <summary>
-/// Tracks each node's last heartbeat by this server's clock, so that clock skew on a node cannot mark it dead. A new
-/// leader starts with no history and gives every node a full grace period, which it extends while agents are still
-/// reconnecting.
+/// Tracks each node's last heartbeat by this server's monotonic clock, so that neither skew nor a step of a wall clock
+/// can mark it dead. A new leader starts with no history and gives every node a full grace period, which it extends
+/// while agents are still reconnecting.
 /// </summary>
 internal sealed class HeartbeatTracker : IController
 {
@@ -43,11 +44,12 @@ internal sealed class HeartbeatTracker : IController
     /// </summary>
     public Plan Sweep(World world)
     {
-        var threshold = world.Now + _options.SweepPeriod - _options.GracePeriod;
+        var now = _time.GetUptime();
+        var threshold = now + _options.SweepPeriod - _options.GracePeriod;
         var suspects = _health.Where(health => !health.Value.IsHealthy || health.Value.LastSeenAt <= threshold)
             .Select(health => health.Key).Order(StringComparer.Ordinal);
         return NodeLifecycle.Sweep(world, suspects, _nodes.Cache.Count, _options,
-            name => _health.TryGetValue(name, out var health) ? DeemedSeenAt(health) : world.Now);
+            name => _health.TryGetValue(name, out var health) ? world.Now - (now - DeemedSeenAt(health)) : world.Now);
     }
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -64,7 +66,7 @@ internal sealed class HeartbeatTracker : IController
     {
         var leaseSeconds = _nodes.Cache.Count / _options.RenewalsPerSecondMax;
         if (Saturating.Seconds(leaseSeconds) <= _options.GracePeriod / 4) return null;
-        var now = _time.GetUtcNow();
+        var now = _time.GetUptime();
         var rejected = new List<int>();
         for (var index = 0; index < heartbeat.Nodes.Count; index++)
         {
@@ -88,7 +90,7 @@ internal sealed class HeartbeatTracker : IController
             || (change.Old is not null && change.Old.As<Lease>().Spec == change.New.As<Lease>().Spec);
         if (!health.IsRenewalRequested && (change.Old is not null || !health.IsAwaited))
         {
-            Report(health, _time.GetUtcNow());
+            Report(health, _time.GetUptime());
         }
     }
 
@@ -101,27 +103,26 @@ internal sealed class HeartbeatTracker : IController
         }
 
         var health = _health.GetOrAdd(change.New.Name,
-            _ => new() { LastSeenAt = _time.GetUtcNow(), IsAwaited = node.IsReady && !_nodes.HasSynced });
+            _ => new() { LastSeenAt = _time.GetUptime(), IsAwaited = node.IsReady && !_nodes.HasSynced });
         health.IsReady = node.IsReady;
         health.IsHealthy = node.IsReady && NodeTaints.IsHealthy(node);
         // Only the node updates its heartbeat time. Conditions written by this server and labels set by clients do not
         // prove liveness.
         if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) == HeartbeatOf(node)) return;
-        Report(health, _time.GetUtcNow());
+        Report(health, _time.GetUptime());
     }
 
-    private void Report(NodeHealth health, DateTimeOffset now)
+    private void Report(NodeHealth health, TimeSpan now)
     {
         health.LastSeenAt = now;
-        if (health.IsAwaited) Volatile.Write(ref _lastReturnTicks, now.UtcTicks);
+        if (health.IsAwaited) Volatile.Write(ref _lastReturnTicks, now.Ticks);
         health.IsAwaited = false;
     }
 
     // After a restart, the handshakes of thousands of agents can outlast the grace period. So no node times out until
     // none has returned for half of it. Normally all return within a quarter, which delays nothing.
-    private DateTimeOffset DeemedSeenAt(NodeHealth health) => new(
-        Math.Max(health.LastSeenAt.UtcTicks, Volatile.Read(ref _lastReturnTicks) - (_options.GracePeriod.Ticks / 2)),
-        TimeSpan.Zero);
+    private TimeSpan DeemedSeenAt(NodeHealth health) => new(
+        Math.Max(health.LastSeenAt.Ticks, Volatile.Read(ref _lastReturnTicks) - (_options.GracePeriod.Ticks / 2)));
 
     private static DateTimeOffset? HeartbeatOf(Node node) => node.Status.Conditions.Find("Ready")?.LastHeartbeatTime;
 
@@ -130,10 +131,10 @@ internal sealed class HeartbeatTracker : IController
         // Stored as one 64-bit word so that concurrent writes are atomic.
         private long _lastSeenTicks;
 
-        public DateTimeOffset LastSeenAt
+        public TimeSpan LastSeenAt
         {
-            get => new(Volatile.Read(ref _lastSeenTicks), TimeSpan.Zero);
-            set => Volatile.Write(ref _lastSeenTicks, value.UtcTicks);
+            get => new(Volatile.Read(ref _lastSeenTicks));
+            set => Volatile.Write(ref _lastSeenTicks, value.Ticks);
         }
 
         /// <summary>Whether the node was ready when this term began, and has not reported since.</summary>

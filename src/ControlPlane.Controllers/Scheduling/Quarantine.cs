@@ -3,6 +3,7 @@ using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Scheduling;
 
@@ -19,7 +20,7 @@ internal sealed class Quarantine(ControllerContext context)
     {
         var failures = (_byUid.GetValueOrDefault(item.Uid)?.Failures ?? 0) + 1;
         var delay = RetryBackoff.After(failures, 0);
-        _byUid[item.Uid] = new(item.Key, failures, context.Time.GetUtcNow() + delay);
+        _byUid[item.Uid] = new(item.Key, failures, context.Time.GetUptime() + delay);
         context.Logger.Failed(error, ClusterState.SchedulerName, item.Key, delay.TotalSeconds);
         context.Events.RecordFailure(ClusterState.SchedulerName, item.Key, item.Uid, error);
     }
@@ -31,7 +32,7 @@ internal sealed class Quarantine(ControllerContext context)
     public List<CacheChange> ReleaseDue()
     {
         if (_byUid.Count == 0) return [];
-        var now = context.Time.GetUtcNow();
+        var now = context.Time.GetUptime();
         var due = new List<CacheChange>();
         foreach (var (uid, entry) in _byUid)
         {
@@ -52,7 +53,7 @@ internal sealed class Quarantine(ControllerContext context)
         return due;
     }
 
-    private sealed record Entry(ResourceKey Key, int Failures, DateTimeOffset RetryAt)
+    private sealed record Entry(ResourceKey Key, int Failures, TimeSpan RetryAt)
     {
         public bool IsReleased { get; set; }
     }

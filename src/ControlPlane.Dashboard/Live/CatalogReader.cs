@@ -11,6 +11,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Objects;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Dashboard.Live;
 
@@ -25,13 +26,13 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
     private const double IntervalSecondsMin = 0.9, IntervalSecondsMax = 4;
 
     private ObjectCatalog? _catalog;
-    private DateTimeOffset _dueAt;
+    private TimeSpan _dueAt;
 
     /// <param name="revision">The revision to read at, or null for the latest.</param>
     /// <returns>The same instance until something changes.</returns>
     public async Task<ObjectCatalog> ReadAsync(PageView view, long? revision, CancellationToken cancellationToken)
     {
-        var start = time.GetUtcNow();
+        var start = time.GetUptime();
         if (_catalog is not null && start < _dueAt) return _catalog;
         var last = _catalog ?? view.Catalog;
         var next = new ObjectCatalog(sources.Kinds());
@@ -61,7 +62,7 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
                 ? old : visible;
         }
 
-        var now = time.GetUtcNow();
+        var now = time.GetUptime();
         _dueAt = now + Saturating.Seconds(
             Math.Clamp(CooldownFactor * (now - start).TotalSeconds, IntervalSecondsMin, IntervalSecondsMax));
         var isSame = ReferenceEquals(next.Kinds, last.Kinds) && lists.Count == last.Lists.Count

@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
@@ -46,16 +47,16 @@ internal sealed class PageStream(
             await using var body = BodyOf(context);
             await using var browser = new StreamWriter(body, leaveOpen: true);
             var texts = page.Sections.Select(section => new SectionText(section.Id)).ToList();
-            var sentAt = time.GetUtcNow();
+            var sentAt = time.GetUptime();
             while (session.IsActive)
             {
                 var sections = await page.RenderAsync(cancellationToken);
                 var steps = string.Concat(texts.Zip(sections, (text, lines) => text.StepsTo(lines)));
-                if (steps.Length > 0 || time.GetUtcNow() - sentAt >= KeepAliveInterval)
+                if (steps.Length > 0 || time.GetUptime() - sentAt >= KeepAliveInterval)
                 {
                     await browser.WriteLineAsync(steps.AsMemory(), cancellationToken);
                     await browser.FlushAsync(cancellationToken);
-                    sentAt = time.GetUtcNow();
+                    sentAt = time.GetUptime();
                 }
 
                 await Task.Delay(Interval, time, cancellationToken);

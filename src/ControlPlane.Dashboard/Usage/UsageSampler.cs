@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Dashboard.Usage;
 
@@ -60,7 +61,7 @@ internal sealed class UsageSampler(
                 (series.History, series.DueAt) = done.GetAwaiter().GetResult();
             }
 
-            if (series.Sampling is null && time.GetUtcNow() >= series.DueAt)
+            if (series.Sampling is null && time.GetUptime() >= series.DueAt)
             {
                 var history = series.History;
                 series.Sampling = Task.Run(() => SampleAsync(history, item, cluster));
@@ -81,10 +82,10 @@ internal sealed class UsageSampler(
             Quantity.TryParse(part.Text("usage", "memory"), out var memory) ? memory.Value : 0, 0)));
     }
 
-    private async Task<(UsageHistory, DateTimeOffset)> SampleAsync(
+    private async Task<(UsageHistory, TimeSpan)> SampleAsync(
         UsageHistory history, ResourceObject? item, ClusterSnapshot cluster)
     {
-        var start = time.GetUtcNow();
+        var start = time.GetUptime();
         Dictionary<ResourceKey, ComputeAmounts> latest = [];
         try
         {
@@ -96,8 +97,9 @@ internal sealed class UsageSampler(
         }
 
         var now = time.GetUtcNow();
+        var end = time.GetUptime();
         var cooldown = Math.Min(
-            CooldownFactor * (now - start).TotalSeconds, (double)cluster.Items.Count / ObjectsPerCooldownSecond);
+            CooldownFactor * (end - start).TotalSeconds, (double)cluster.Items.Count / ObjectsPerCooldownSecond);
         var interval = Saturating.Seconds(Math.Max(IntervalMin.TotalSeconds, cooldown));
         var gapMin = 4 * interval > GapMin ? 4 * interval : GapMin;
         var sizing = history.Sizing;
@@ -112,7 +114,7 @@ internal sealed class UsageSampler(
             sizing = await _recorded.SizingAsync(item, now);
         }
 
-        return (history.Add(now, latest, gapMin) with { Sizing = sizing, SampledAt = now }, now + interval);
+        return (history.Add(now, latest, gapMin) with { Sizing = sizing, SampledAt = now }, end + interval);
     }
 
     private async Task<Dictionary<ResourceKey, ComputeAmounts>> ReadAsync(ResourceObject? item, ClusterSnapshot cluster)
@@ -137,9 +139,9 @@ internal sealed class UsageSampler(
     {
         public UsageHistory History { get; set; } = UsageHistory.Empty;
 
-        public Task<(UsageHistory, DateTimeOffset)>? Sampling { get; set; }
+        public Task<(UsageHistory, TimeSpan)>? Sampling { get; set; }
 
-        public DateTimeOffset DueAt { get; set; }
+        public TimeSpan DueAt { get; set; }
 
         public long PolledAt { get; set; }
     }

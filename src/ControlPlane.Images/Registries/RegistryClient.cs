@@ -22,7 +22,7 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
     /// </summary>
     public IReadOnlyList<RepositoryClient> Open(ImageReference image, RegistryLogin? login, PullProgress progress)
     {
-        foreach (var expired in _tokens.Where(pair => pair.Value.ExpiresAt <= time.GetUtcNow()))
+        foreach (var expired in _tokens.Where(pair => pair.Value.ExpiresAt <= time.GetUptime()))
         {
             _tokens.TryRemove(expired);
         }

@@ -5,10 +5,11 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 
-internal sealed record RegistryToken(AuthenticationHeaderValue Header, DateTimeOffset ExpiresAt);
+internal sealed record RegistryToken(AuthenticationHeaderValue Header, TimeSpan ExpiresAt);
 
 /// <summary>
 /// Sends authenticated requests to one repository at one endpoint, using Basic or Docker bearer token authentication.
@@ -49,7 +50,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
                 await transport.SendAsync(method, url, null, prepare, cancellationToken), cancellationToken);
         }
 
-        var token = tokens.TryGetValue((_repository, login), out var cached) && time.GetUtcNow() < cached.ExpiresAt
+        var token = tokens.TryGetValue((_repository, login), out var cached) && time.GetUptime() < cached.ExpiresAt
             ? cached : null;
         var response = await transport.SendAsync(method, url, token?.Header, prepare, cancellationToken);
 
@@ -78,7 +79,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
     {
         var challenges = response.Headers.NonValidated.TryGetValues("WWW-Authenticate", out var headers)
             ? headers.SelectMany(AuthChallenge.Parse) : [];
-        var anHourFromNow = time.GetUtcNow().AddHours(1);
+        var anHourFromNow = time.GetUptime() + TimeSpan.FromHours(1);
         if (login is { RegistryToken.Length: > 0 }) return new(new AuthenticationHeaderValue("Bearer",
             login.RegistryToken), anHourFromNow);
         if (challenges.FirstOrDefault(challenge => challenge.Scheme == "bearer") is { } bearer)
@@ -115,7 +116,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
             ? Saturating.Seconds(seconds) : DefaultTokenLifetime;
 
         // Subtract a margin, so that the token does not expire in transit.
-        return new(new AuthenticationHeaderValue("Bearer", token), Saturating.Add(time.GetUtcNow(), lifetime * 0.9));
+        return new(new AuthenticationHeaderValue("Bearer", token), time.GetUptime() + (lifetime * 0.9));
     }
 
     private async Task<HttpResponseMessage> RequestTokenAsync(

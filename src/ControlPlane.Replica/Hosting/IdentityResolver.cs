@@ -1,3 +1,4 @@
+using ControlPlane.Platform;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Replica.Disks;
@@ -145,7 +146,7 @@ internal static class IdentityResolver
         CancellationToken cancellationToken)
     {
         var connector = ConnectorOf(options, diskId);
-        var deadline = options.TimeProvider.GetUtcNow() + options.JoinTimeout;
+        var deadline = options.TimeProvider.GetUptime() + options.JoinTimeout;
         var lastProblem = "";
         while (true)
         {
@@ -188,7 +189,7 @@ internal static class IdentityResolver
 
             problem ??= new IOException("all are empty, and --initial-cluster-state is existing");
             if (waiting is not null && problem.Message != lastProblem) waiting(lastProblem = problem.Message);
-            if (waiting is null && options.TimeProvider.GetUtcNow() >= deadline)
+            if (waiting is null && options.TimeProvider.GetUptime() >= deadline)
             {
                 throw new UnusableDataDirectoryException($"cannot join: {problem.Message}", problem);
             }

@@ -26,7 +26,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
     private readonly Informer _backups = context.Informers.For(VolumeBackup.Resource);
     private readonly Informer _nodes = context.Informers.For(Node.Resource);
     private readonly Informer _pods = context.Informers.For(Pod.Resource);
-    private Dictionary<(string Uid, string Subject), DateTimeOffset> _warnedAt = [];
+    private Dictionary<(string Uid, string Subject), TimeSpan> _warnedAt = [];
 
     public Informer[] Informers => [_claims, _volumes, _backups, _nodes, _pods];
 
@@ -34,7 +34,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
     public async Task<List<(string Name, ScheduleState State)>> CheckAsync(TaskSupervisor tasks)
     {
         var states = new List<(string, ScheduleState)>();
-        _warnedAt = _warnedAt.Where(pair => context.Time.GetUtcNow() - pair.Value < WarningInterval).ToDictionary();
+        _warnedAt = _warnedAt.Where(pair => context.Time.GetUptime() - pair.Value < WarningInterval).ToDictionary();
         var byClaim = _backups.Cache.All().Select(item => item.As<VolumeBackup>())
             .ToLookup(backup => (backup.Metadata.Namespace, backup.Spec.Claim));
         await tasks.ForEachAsync(VolumeCopyController.Component, _claims.Cache.All(), item => item.Name, async item =>
@@ -104,5 +104,5 @@ internal sealed class ClaimMonitor(ControllerContext context)
         _pods.Cache.InNamespace(claim.Namespace!).Where(pod => VolumeObjects.Uses(pod.As<Pod>(), claim.Name));
 
     private bool IsNews(ResourceObject about, string subject) =>
-        _warnedAt.TryAdd((about.Uid, subject), context.Time.GetUtcNow());
+        _warnedAt.TryAdd((about.Uid, subject), context.Time.GetUptime());
 }

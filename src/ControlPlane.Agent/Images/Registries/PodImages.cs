@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Images.Registries;
 
@@ -69,7 +70,7 @@ internal sealed class PodImages(
                 throw new ImageMissingException("ErrImageNeverPull", missing, BackoffBase);
             }
 
-            if (attempt?.RetryAt is { } at && time.GetUtcNow() < at) throw BackOff(pod, container, attempt, at);
+            if (attempt?.RetryAt is { } at && time.GetUptime() < at) throw BackOff(pod, container, attempt, at);
             Abandon(key);
             attempt = _attempts[key] = StartPull(pod, container, text, name, attempt);
         }
@@ -80,8 +81,8 @@ internal sealed class PodImages(
         {
             var image = await attempt.Pull;
             Abandon(key);
-            PullCounters.Add(time.GetUtcNow() - attempt.StartedAt, hasFailed: false);
-            var seconds = (time.GetUtcNow() - attempt.StartedAt).TotalSeconds;
+            PullCounters.Add(time.GetUptime() - attempt.StartedAt, hasFailed: false);
+            var seconds = (time.GetUptime() - attempt.StartedAt).TotalSeconds;
             journal.RecordEvent(pod, container, "Normal", "Pulled", string.Create(CultureInfo.InvariantCulture,
                 $"Successfully pulled image \"{text}\" in {seconds:0.###}s. Image size: {image.SizeBytes} bytes."));
             return image;
@@ -90,8 +91,8 @@ internal sealed class PodImages(
         {
             // Catch everything, including unexpected decoder errors. Otherwise the pod would wait without a retry.
             attempt.Failure = WithHint(failure.Message, hint);
-            PullCounters.Add(time.GetUtcNow() - attempt.StartedAt, hasFailed: true);
-            attempt.RetryAt = time.GetUtcNow() + attempt.Backoff;
+            PullCounters.Add(time.GetUptime() - attempt.StartedAt, hasFailed: true);
+            attempt.RetryAt = time.GetUptime() + attempt.Backoff;
             var message = $"Failed to pull image \"{text}\": {attempt.Failure}";
             journal.RecordEvent(pod, container, "Warning", "Failed", message);
             journal.RecordEvent(pod, container, "Warning", "Failed", "Error: ErrImagePull");
@@ -156,7 +157,7 @@ internal sealed class PodImages(
         {
             Image = text,
             Name = name,
-            StartedAt = time.GetUtcNow(),
+            StartedAt = time.GetUptime(),
             Backoff = last is null ? BackoffBase : Min(last.Backoff * 2, BackoffMax),
             PreviousFailure = last?.Failure,
         };
@@ -213,7 +214,7 @@ internal sealed class PodImages(
         return keyring;
     }
 
-    private ImageMissingException BackOff(Pod pod, int container, Attempt attempt, DateTimeOffset retryAt)
+    private ImageMissingException BackOff(Pod pod, int container, Attempt attempt, TimeSpan retryAt)
     {
         var message = $"Back-off pulling image \"{attempt.Image}\"";
         if (!attempt.IsBackoffReported)
@@ -223,12 +224,12 @@ internal sealed class PodImages(
             attempt.IsBackoffReported = true;
         }
 
-        return new("ImagePullBackOff", $"{message}: {attempt.Failure}", retryAt - time.GetUtcNow());
+        return new("ImagePullBackOff", $"{message}: {attempt.Failure}", retryAt - time.GetUptime());
     }
 
     private ImageMissingException StillPulling(Pod pod, int container, Attempt attempt)
     {
-        var elapsed = time.GetUtcNow() - attempt.StartedAt;
+        var elapsed = time.GetUptime() - attempt.StartedAt;
         if (elapsed >= attempt.ReportAfter)
         {
             attempt.ReportAfter = elapsed + Min(elapsed, ProgressIntervalMax);
@@ -262,7 +263,7 @@ internal sealed class PodImages(
 
         public required ImageReference Name { get; init; }
 
-        public required DateTimeOffset StartedAt { get; init; }
+        public required TimeSpan StartedAt { get; init; }
 
         /// <summary>The backoff to apply if this pull fails.</summary>
         public required TimeSpan Backoff { get; init; }
@@ -272,7 +273,7 @@ internal sealed class PodImages(
         public string? Failure { get; set; }
 
         /// <summary>When to retry, or null if the pull has not failed.</summary>
-        public DateTimeOffset? RetryAt { get; set; }
+        public TimeSpan? RetryAt { get; set; }
 
         /// <summary>When the next progress event is due, relative to <see cref="StartedAt"/>.</summary>
         public TimeSpan ReportAfter { get; set; } = FirstProgressAfter;

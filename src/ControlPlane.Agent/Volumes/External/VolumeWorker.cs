@@ -7,6 +7,7 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Volumes.External;
@@ -51,7 +52,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
     public IEnumerable<VolumeUsage> Usage => _consumers.Values.Select(one => one.Usage).OfType<VolumeUsage>();
 
-    private DateTimeOffset Now => context.Time.GetUtcNow();
+    private TimeSpan Now => context.Time.GetUptime();
 
     public bool Serves(string podUid) => _consumers.Values.Any(one => one.Publication.PodUid == podUid);
 
@@ -285,7 +286,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
     {
         public int FailureCount { get; set; }
 
-        public DateTimeOffset NotBefore { get; set; }
+        public TimeSpan NotBefore { get; set; }
 
         public string? Error { get; set; }
     }
@@ -310,9 +311,9 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
         public Retry TearDown { get; } = new();
 
-        public DateTimeOffset? WaitsSince { get; set; }
+        public TimeSpan? WaitsSince { get; set; }
 
-        public DateTimeOffset RefreshAt { get; set; }
+        public TimeSpan RefreshAt { get; set; }
 
         public Task? Probe { get; set; }
 

@@ -72,7 +72,7 @@ internal sealed class ScheduledPod
     public string? Reported { get; set; }
 
     /// <summary>The time at which that message was written.</summary>
-    public DateTimeOffset ReportedAt { get; set; }
+    public TimeSpan ReportedAt { get; set; }
 
     /// <summary>How often the server has rejected the pod's binding for another reason than a conflict.</summary>
     public int RejectionCount { get; set; }

@@ -7,6 +7,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Platform;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
@@ -23,7 +24,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     /// <returns>Whether more remain to be written.</returns>
     public async Task<bool> WriteAsync(ClusterState state, CancellationToken cancellationToken)
     {
-        var now = context.Time.GetUtcNow();
+        var now = context.Time.GetUptime();
         var explanations = new Dictionary<PodClass, FitDiagnosis>();
         var due = new List<(ScheduledPod Pod, string Message)>();
         QueueShares? shares = null;

@@ -21,6 +21,22 @@ public sealed class NodeStatusUpdaterTests
     private readonly TestApi _api = new();
     private NodePressure _pressure;
 
+    [Theory]
+    [InlineData(240)]
+    [InlineData(-240)]
+    public async Task A_step_of_the_wall_clock_does_not_change_the_pace_of_renewals(int stepSeconds)
+    {
+        await using var updater = CreateUpdater("agent-1");
+        updater.Start();
+        await AdvanceUntilAsync(() => Renewals() >= 3);
+        _living[0].Clock.Step = TimeSpan.FromSeconds(stepSeconds);
+        var start = _time.GetUtcNow();
+        var before = Renewals();
+        await AdvanceUntilAsync(() => Renewals() >= before + 4);
+        Assert.InRange(_time.GetUtcNow() - start, Grace * 3 / 4, Grace * 5 / 4);
+        Assert.Equal(0, StatusWrites());
+    }
+
     [Fact]
     public async Task A_change_of_pressure_moves_the_transition_time_of_only_its_condition()
     {
@@ -199,6 +215,9 @@ public sealed class NodeStatusUpdaterTests
     {
         private long _dueTicks;
 
+        /// <summary>The offset of the wall clock.</summary>
+        public TimeSpan Step { get; set; }
+
         /// <summary>Whether the updater's last timer is still pending.</summary>
         public bool IsAwaited => Volatile.Read(ref _dueTicks) > time.GetUtcNow().UtcTicks;
 
@@ -206,7 +225,7 @@ public sealed class NodeStatusUpdaterTests
 
         public override long GetTimestamp() => time.GetTimestamp();
 
-        public override DateTimeOffset GetUtcNow() => time.GetUtcNow();
+        public override DateTimeOffset GetUtcNow() => time.GetUtcNow() + Step;
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {

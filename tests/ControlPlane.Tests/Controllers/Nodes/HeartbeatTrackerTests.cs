@@ -51,6 +51,7 @@ public sealed class HeartbeatTrackerTests
 
         for (var now = start; now < start + (2 * options.StartupGracePeriod); now += TimeSpan.FromSeconds(0.5))
         {
+            time.SetUtcNow(now);
             var world = new CacheWorld([.. informers.All], now);
             var whole = NodeLifecycle.Sweep(world, names, names.Count, options, _ => start);
             Assert.NotEmpty(whole.Steps);
@@ -62,11 +63,14 @@ public sealed class HeartbeatTrackerTests
     }
 
     [Theory]
-    [InlineData(2, 40)]
-    [InlineData(15, 95)]
-    public async Task A_new_leader_waits_for_a_silent_node_only_while_others_return(int gapSeconds, int lostAt)
+    [InlineData(2, 40, 0)]
+    [InlineData(15, 95, 0)]
+    [InlineData(2, 40, 240)]
+    [InlineData(2, 40, -240)]
+    public async Task A_new_leader_waits_for_a_silent_node_only_while_others_return_whatever_its_wall_clock_does(
+        int gapSeconds, int lostAt, int stepSeconds)
     {
-        var time = new FakeTimeProvider();
+        var time = new SteppingClock();
         var api = new TestApi(time);
         for (var index = 0; index <= 5; index++)
         {
@@ -87,6 +91,7 @@ public sealed class HeartbeatTrackerTests
         for (var second = 1; second <= lostAt; second++)
         {
             time.Advance(TimeSpan.FromSeconds(1));
+            if (second == 20) time.Step(TimeSpan.FromSeconds(stepSeconds));
             var returned = Enumerable.Range(1, Math.Min(5, second / gapSeconds)).Select(index => $"n{index}");
             heartbeats.OnHeartbeat(new(time.GetUtcNow(), 0, [.. returned]));
             var plan = heartbeats.Sweep(new CacheWorld([.. informers.All], time.GetUtcNow()));
