@@ -19,6 +19,8 @@ internal sealed class StalenessMonitor(IReplicatedStore store, TimeProvider time
     // A server that is current reads only in every second round.
     private const int RestRounds = 1;
 
+    private readonly Lock _lock = new();
+
     // Not disposed: it has no timer, and watches may still use its token.
     private volatile CancellationTokenSource _current = new();
     private volatile string? _reason;
@@ -49,14 +51,15 @@ internal sealed class StalenessMonitor(IReplicatedStore store, TimeProvider time
     /// <param name="timeout">How long a read may stay unconfirmed. It must outlast an election.</param>
     public async Task RunAsync(TimeSpan timeout, ILogger logger, CancellationToken cancellationToken)
     {
-        while (true)
+        for (string? logged = null; ;)
         {
             await Task.Delay(Interval, time, cancellationToken);
-            var wasStale = _reason is not null;
-            Check(timeout, cancellationToken);
-            if (wasStale && _reason is null) logger.LogInformation("this server is current again");
-            if (wasStale || _reason is null) continue;
-            logger.LogWarning("this server is not current: {Reason}; ending its watches", _reason);
+            lock (_lock) Check(timeout, cancellationToken);
+            var reason = _reason;
+            if (reason == logged) continue;
+            logged = reason;
+            if (reason is null) logger.LogInformation("this server is current again");
+            else logger.LogWarning("this server is not current, and serves no watches: {Reason}", reason);
         }
     }
 
@@ -86,7 +89,16 @@ internal sealed class StalenessMonitor(IReplicatedStore store, TimeProvider time
         SetReason(_unconfirmed < timeout ? null : FindCause());
     }
 
-    private async Task ReadAsync(CancellationToken cancellationToken) => await store.ReadAsync(cancellationToken);
+    // Recovers without waiting for the next round, because clients write as soon as a cluster has formed.
+    private async Task ReadAsync(CancellationToken cancellationToken)
+    {
+        await store.ReadAsync(cancellationToken);
+        lock (_lock)
+        {
+            _unconfirmed = TimeSpan.Zero;
+            SetReason(null);
+        }
+    }
 
     private string FindCause()
     {

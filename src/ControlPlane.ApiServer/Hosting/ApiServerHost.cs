@@ -240,7 +240,15 @@ public sealed class ApiServerHost : IAsyncDisposable
         string node, SessionRequest request, Func<WebSocket, Task> use, CancellationToken cancellationToken)
     {
         await using var session = await _sessions.OpenAsync(node, request, cancellationToken);
-        await use(session.Socket);
+        try
+        {
+            await use(session.Socket);
+        }
+        catch (Exception aborted) when (session.IsLost && SessionEnd.Is(aborted))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new WebSocketException("the server that relayed the session was lost", aborted);
+        }
     }
 
     /// <summary>Reads an object from this server's possibly stale state, without a quorum.</summary>

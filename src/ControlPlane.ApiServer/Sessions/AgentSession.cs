@@ -24,6 +24,9 @@ internal sealed class AgentSession(WebSocket socket, CancellationToken lost = de
 
     public WebSocket Socket => socket;
 
+    /// <summary>Whether the socket has failed because the relaying server was lost.</summary>
+    public bool IsLost => _lost.Token.IsCancellationRequested;
+
     /// <summary>Completes when the session is disposed.</summary>
     public Task WhenDisposed => _disposed.Task;
 

@@ -62,7 +62,7 @@ internal sealed class AgentSessions(
         catch (Exception exception)
         {
             await session.DisposeAsync();
-            if (exception is not WebSocketException) throw;
+            if (exception is not WebSocketException && !(session.IsLost && SessionEnd.Is(exception))) throw;
             throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" disconnected: {exception.Message}");
         }
     }

@@ -81,6 +81,20 @@ public sealed class StalenessTests
     }
 
     [Fact]
+    public async Task A_server_is_current_as_soon_as_its_read_completes()
+    {
+        _store.Stall();
+        var monitor = new StalenessMonitor(_store, TimeProvider.System);
+        var stale = monitor.RequireCurrent();
+        while (!stale.IsCancellationRequested) monitor.Check(Timeout, default);
+
+        _store.Resume();
+
+        await Eventually.UntilAsync(() => monitor.Reason is null, () => $"{monitor.Reason}", ServerFixture.Deadline);
+        Assert.False(monitor.RequireCurrent().IsCancellationRequested);
+    }
+
+    [Fact]
     public void The_leader_finds_a_member_stuck_only_while_it_is_behind_and_does_not_advance()
     {
         var stuck = new StuckMembers();
