@@ -35,6 +35,10 @@ public sealed class InformerSet(
     internal static readonly ObjectIndex VolumesByHandle = new("handle", item => item.ToDocument().At("spec", "csi")
         is { } csi ? [CsiKinds.UniqueName(new(csi.Text("driver"), csi.Text("volumeHandle")))] : []);
 
+    /// <summary>Indexes PersistentVolumes by the UID in their <c>claimRef</c>.</summary>
+    internal static readonly ObjectIndex VolumesByClaim =
+        new("claim", item => [item.ToDocument().Text("spec", "claimRef", "uid")]);
+
     internal static readonly ObjectIndex AttachmentsByVolume =
         new("volume", item => [item.ToDocument().Text("spec", "source", "persistentVolumeName")]);
 
@@ -81,7 +85,7 @@ public sealed class InformerSet(
         ];
         if (resource.Kind == Pod.Resource.Kind) indexes = indexes.Add(SelectorIndexes.PodsByLabel);
         if (resource.Kind == Service.Resource.Kind) indexes = indexes.Add(SelectorIndexes.ServicesBySelector);
-        if (resource.Kind == PersistentVolume.Resource.Kind) indexes = indexes.Add(VolumesByHandle);
+        if (resource.Kind == PersistentVolume.Resource.Kind) indexes = [.. indexes, VolumesByHandle, VolumesByClaim];
         if (resource.Kind == CsiKinds.Attachments.Kind) indexes = [.. indexes, AttachmentsByVolume, AttachmentsByNode];
         return new Informer(Caches?.Client ?? client, resource, indexes: indexes, time: time, chance: random)
         {

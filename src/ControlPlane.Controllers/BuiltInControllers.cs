@@ -44,6 +44,7 @@ internal static class BuiltInControllers
                 ? [new SilenceDetector(context, pings).Controller] : Array.Empty<IController>(),
             new DefinitionDeletion(context, "definition-controller"),
             new AttachController(context, options.Workers),
+            new AttributesClassProtection(context),
             new ReleaseController(context),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),

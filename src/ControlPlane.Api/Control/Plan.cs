@@ -155,6 +155,13 @@ public sealed class Plan
     public Plan DeleteUnchanged(ResourceObject resource, DeletePropagation? propagation = null) =>
         Add(new PlanStep.Delete(resource.Key, resource.Uid, propagation, null, resource.ResourceVersion));
 
+    /// <summary>Deletes an object only if it is unchanged since it was read.</summary>
+    internal Plan DeleteUnchanged<T>(T resource, DeletePropagation? propagation = null) where T : class, IResource<T>
+    {
+        var version = long.Parse(resource.Metadata.ResourceVersion!, System.Globalization.CultureInfo.InvariantCulture);
+        return Add(new PlanStep.Delete(KeyOf(resource), resource.Metadata.Uid, propagation, null, version));
+    }
+
     /// <summary>
     /// Deletes an object of any kind, with its UID as a precondition. <c>NotFound</c> counts as success.
     /// </summary>

@@ -1,6 +1,7 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.ApiServer.Storage;
@@ -57,7 +58,7 @@ internal static class ClusterFeatureWarnings
             && request.View.Find(StorageClass.Resource, null, name) is { } found
             && StoredObjects.ToDocument(found).Text("provisioner") == StorageClass.Local)
         {
-            request.Warnings.Add("spec.dataSourceRef: has no effect: new volumes are empty; copy the data in a Job");
+            request.Warnings.Add($"spec.dataSourceRef: {StorageWarnings.NoCopy}");
         }
     }
 

@@ -13,7 +13,7 @@ namespace ControlPlane.Controllers.PersistentVolumes;
 /// <summary>
 /// Binds each PersistentVolumeClaim to a matching available volume, hands it to an external provisioner, or
 /// provisions a directory on the node of its first pod. Removes the protection finalizer from a deleted claim
-/// once no pod uses it.
+/// once no pod uses it. <see cref="VolumeReclaimer"/> acts on the volume only after the claim is gone.
 /// </summary>
 public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 {
@@ -35,7 +35,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     public Plan Reconcile(PersistentVolumeClaim resource, World world)
     {
         var plan = new Plan();
-        if (resource.Metadata.IsBeingDeleted) Release(plan, resource, world);
+        if (resource.Metadata.IsBeingDeleted && MayUnprotect(resource, world)) Unprotect(plan, resource);
         else if (!string.IsNullOrEmpty(resource.Spec.VolumeName)) CompleteBinding(plan, resource, world);
         else Bind(plan, resource, world);
         return plan;
@@ -51,36 +51,33 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         if (volume.Spec.ClaimRef is { Name: { } name } claim) return [new(claim.Namespace, name)];
         return world.All<PersistentVolumeClaim>()
             .Where(one => one.Spec.VolumeName == volume.Metadata.Name
-                || (string.IsNullOrEmpty(one.Spec.VolumeName) && VolumeFit.MismatchOf(volume, one) is null))
+                || (string.IsNullOrEmpty(one.Spec.VolumeName) && VolumeFit.Matches(volume, one)))
             .Select(NameOf);
     }
 
     private static IEnumerable<ObjectName> WaitingFor(StorageClass storageClass, World world) =>
         world.All<PersistentVolumeClaim>()
             .Where(claim => string.IsNullOrEmpty(claim.Spec.VolumeName)
-                && claim.Spec.StorageClassName == storageClass.Metadata.Name)
+                && claim.ClassName == storageClass.Metadata.Name)
             .Select(NameOf);
 
     private static ObjectName NameOf(PersistentVolumeClaim claim) => new(claim.Metadata.Namespace, claim.Metadata.Name);
 
-    // Delete data only after observing the claim's deletion, never because a claim is missing from a possibly stale
-    // cache. The pod cache is current up to the deletion, and no pod is bound after it.
-    private static void Release(Plan plan, PersistentVolumeClaim claim, World world)
+    // The pod cache is current up to the claim's deletion, and no pod is bound after it.
+    private static bool MayUnprotect(PersistentVolumeClaim claim, World world)
     {
-        var finalizers = claim.Metadata.Finalizers ?? [];
-        if (!finalizers.Contains(PersistentVolumeClaim.ProtectionFinalizer)) return;
-        if (PodsOf(claim, world).Any(pod => pod.IsBound && !IsStoppedOwner(pod, claim))) return;
-        if (claim.Spec.VolumeName is { Length: > 0 } name && world.Get<PersistentVolume>(null, name) is { } volume
-            && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid)
-        {
-            plan.SetStatus(volume, volume with { Status = volume.Status with { Phase = VolumePhase.Released } });
-            var isDeleted = volume.Spec.PersistentVolumeReclaimPolicy == "Delete"
-                && !VolumeFit.HasExternalDeleter(volume);
-            if (isDeleted && !volume.Metadata.IsBeingDeleted) plan.Delete(volume);
-        }
+        if (claim.Metadata.Finalizers?.Contains(PersistentVolumeClaim.ProtectionFinalizer) != true) return false;
+        if (PodsOf(claim, world).Any(pod => pod.IsBound && !IsStoppedOwner(pod, claim))) return false;
 
-        plan.Patch(
-            claim, Metadata("finalizers", ToJsonArray(finalizers.Remove(PersistentVolumeClaim.ProtectionFinalizer))));
+        // The reclaimer deletes only a volume that was Bound, so let a new one get there first.
+        var volume = world.Get<PersistentVolume>(null, claim.Spec.VolumeName ?? "");
+        return volume?.Spec.ClaimRef?.Uid != claim.Metadata.Uid || volume.Status.Phase == VolumePhase.Bound;
+    }
+
+    private static void Unprotect(Plan plan, PersistentVolumeClaim claim)
+    {
+        var others = claim.Metadata.Finalizers!.Value.Remove(PersistentVolumeClaim.ProtectionFinalizer);
+        plan.Patch(claim, Metadata("finalizers", ToJsonArray(others)));
     }
 
     // In a foreground deletion, a pod whose containers have stopped waits for its ephemeral volume's claim.
@@ -98,7 +95,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         {
             if (claim.Status.Phase == ClaimPhase.Bound)
             {
-                SetPhase(plan, claim, ClaimPhase.Lost);
+                MarkLost(plan, claim);
                 plan.Event(claim, "Warning", "ClaimLost",
                     "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
             }
@@ -110,27 +107,27 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
-        // Ignore the UID: right after a move, the cache may have the copy from before it got the claim's.
-        if (claim.Status.Phase is ClaimPhase.Bound or ClaimPhase.Lost && volume.Spec.ClaimRef is { } other
-            && (other.Namespace, other.Name) != (claim.Metadata.Namespace, claim.Metadata.Name))
+        var wasBound = claim.Status.Phase is ClaimPhase.Bound or ClaimPhase.Lost;
+        if (volume.IsReservedForOtherThan(claim.Metadata) && wasBound)
         {
-            if (claim.Status.Phase == ClaimPhase.Lost) return;
-            SetPhase(plan, claim, ClaimPhase.Lost);
+            // Right after a move, the cache may have the copy from before it got the claim's UID.
+            if (claim.Status.Phase == ClaimPhase.Lost || VolumeReclaimer.IsUnfinishedCopy(volume)) return;
+            MarkLost(plan, claim);
             plan.Event(claim, "Warning", "ClaimMisbound",
                 $"volume \"{name}\" is now bound to a different claim; restore its spec.claimRef, or delete this one");
             return;
         }
 
-        var owner = volume.Spec.ClaimRef;
-        if (owner?.Uid != claim.Metadata.Uid)
+        if (volume.Spec.ClaimRef?.Uid != claim.Metadata.Uid)
         {
-            if (VolumeFit.MismatchOf(volume, claim) is { } problem)
+            // As in Kubernetes, nothing is compared if the two name each other, or were bound before.
+            if (!wasBound && !VolumeFit.IsReservedFor(volume, claim) && VolumeFit.MismatchOf(volume, claim) is { } why)
             {
-                plan.Event(claim, "Warning", "FailedBinding", $"volume \"{name}\" {problem}");
+                plan.Event(claim, "Warning", "FailedBinding", $"volume \"{name}\" {why}");
                 return;
             }
 
-            plan.Patch(volume, VolumeDocument.BindPatch(claim));
+            plan.Patch(volume, VolumeDocument.BindPatch(volume, claim));
         }
 
         if (volume.LocalNode is not null && VolumeFit.SizeOf(claim) > VolumeFit.SizeOf(volume))
@@ -140,38 +137,49 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
-        if (volume.DriverSource is not null)
-        {
-            if (claim.Metadata.Annotations?.ContainsKey(BoundAnnotation) != true)
-            {
-                plan.Patch(claim, Metadata("annotations", new JsonObject { [BoundAnnotation] = "yes" }));
-            }
+        MarkBound(plan, claim, volume);
+    }
 
-            // From now on, the driver's resizer and the agent maintain the claim's capacity.
-            if (claim.Status.Phase == ClaimPhase.Bound) return;
+    private static void MarkBound(Plan plan, PersistentVolumeClaim claim, PersistentVolume volume)
+    {
+        // kube-scheduler treats a claim without this annotation as unbound.
+        if (claim.Metadata.Annotations?.ContainsKey(BoundAnnotation) != true)
+        {
+            plan.Patch(claim, Metadata("annotations", new JsonObject { [BoundAnnotation] = "yes" }));
         }
 
-        plan.SetStatus(claim, claim with
+        var status = claim.Status with { Phase = ClaimPhase.Bound, AccessModes = volume.Spec.AccessModes };
+
+        // Once the claim is bound, a driver's resizer and the agent maintain its capacity and attributes class.
+        if (claim.Status.Phase != ClaimPhase.Bound || volume.LocalNode is not null)
         {
-            Status = claim.Status with
-            {
-                Phase = ClaimPhase.Bound,
-                AccessModes = volume.Spec.AccessModes,
-                Capacity = volume.Spec.Capacity,
-            },
-        });
+            status = status with { Capacity = volume.Spec.Capacity };
+        }
+
+        if (claim.Status.Phase == ClaimPhase.Pending)
+        {
+            status = status with { CurrentVolumeAttributesClassName = volume.Spec.VolumeAttributesClassName };
+        }
+
+        plan.SetStatus(claim, claim with { Status = status });
     }
 
     private static void Bind(Plan plan, PersistentVolumeClaim claim, World world)
     {
         if (FindVolume(claim, world) is { } free)
         {
-            plan.Patch(free, VolumeDocument.BindPatch(claim));
+            plan.Patch(free, VolumeDocument.BindPatch(free, claim));
             plan.Patch(claim, VolumeNamePatch(free.Metadata.Name));
             return;
         }
 
-        if (claim.Spec.StorageClassName is not { Length: > 0 } className)
+        foreach (var unfit in world.All<PersistentVolume>().Where(volume => VolumeFit.IsReservedFor(volume, claim)))
+        {
+            plan.Event(claim, "Warning", "VolumeMismatch", $"volume \"{unfit.Metadata.Name}\" is reserved for this "
+                + $"claim, but {VolumeFit.MismatchOf(unfit, claim)}");
+        }
+
+        if (claim.ClassName is not { Length: > 0 } className)
         {
             plan.Event(claim, "Normal", "FailedBinding",
                 "no persistent volumes available for this claim and no storage class is set");
@@ -209,16 +217,17 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     private static PersistentVolume? FindVolume(PersistentVolumeClaim claim, World world)
     {
         var matching = VolumeFit.Matching(world.All<PersistentVolume>(), claim).ToList();
-        var storageClass = claim.Spec.StorageClassName is { Length: > 0 } className
-            ? world.Get<StorageClass>(null, className) : null;
+        if (matching is [{ Spec.ClaimRef: not null } reserved, ..]) return reserved;
+        var storageClass = world.Get<StorageClass>(null, claim.ClassName);
 
         // Once a node has been selected for the pod, an existing directory elsewhere is of no use.
+        if (storageClass is { Provisioner: StorageClass.Local } && claim.SelectedNode is not null) return null;
         if (storageClass is null or { Provisioner: StorageClass.Local })
         {
-            return claim.SelectedNode is null ? matching.FirstOrDefault() : null;
+            return matching.Find(volume => claim.SelectedNode is null || volume.LocalNode is null);
         }
 
-        if (matching is [] or [{ Spec.ClaimRef: not null }, ..] || !VolumeFit.WaitsForScheduler(storageClass)
+        if (matching is [] || !VolumeFit.WaitsForScheduler(storageClass)
             || (claim.SelectedNode is null && !SchedulesVolumes(world))) return matching.FirstOrDefault();
 
         // The scheduler reserves a volume, unless the pod got its node from an offer or from its spec.
@@ -258,13 +267,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     private static string? ProvisioningErrorOf(PersistentVolumeClaim claim, World world)
     {
-        if (claim.Spec.VolumeMode == "Block") return "local volumes do not support volumeMode Block; use Filesystem";
-        if (claim.Spec.Selector is not null)
-        {
-            return "claim.spec.selector is not supported for dynamic provisioning; remove it, or create a"
-                + " PersistentVolume with these labels";
-        }
-
+        if (VolumeFit.ProvisioningErrorOf(claim) is { } error) return error;
         return claim.Spec.AccessModes.Contains("ReadWriteOncePod") && !SchedulesVolumes(world)
             ? "ReadWriteOncePod needs the feature volume-scheduling; enable it, or use ReadWriteOnce" : null;
     }
@@ -307,11 +310,17 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         world.All<Pod>(claim.Metadata.Namespace).Where(pod => pod.Spec.Volumes.Any(
             volume => volume.ClaimNameIn(pod.Metadata.Name) == claim.Metadata.Name));
 
-    private static void SetPhase(Plan plan, PersistentVolumeClaim claim, string phase) =>
-        plan.SetStatus(claim, claim with { Status = claim.Status with { Phase = phase } });
+    // The other fields of the status describe the volume, so they go with it.
+    private static void MarkLost(Plan plan, PersistentVolumeClaim claim) =>
+        plan.SetStatus(claim, claim with { Status = new() { Phase = ClaimPhase.Lost } });
 
-    private static JsonObject VolumeNamePatch(string volume) =>
-        new() { ["spec"] = new JsonObject { ["volumeName"] = volume } };
+    private static JsonObject VolumeNamePatch(string volume)
+    {
+        var annotations = new JsonObject { [BoundAnnotation] = "yes", [VolumeDocument.BoundByController] = "yes" };
+        var patch = Metadata("annotations", annotations);
+        patch["spec"] = new JsonObject { ["volumeName"] = volume };
+        return patch;
+    }
 
     private static JsonObject Metadata(string field, JsonNode value) =>
         new() { ["metadata"] = new JsonObject { [field] = value } };

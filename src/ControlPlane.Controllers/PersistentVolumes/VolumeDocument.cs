@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
@@ -8,6 +9,11 @@ namespace ControlPlane.Controllers.PersistentVolumes;
 /// <summary>Builds PersistentVolume documents and patches for claims.</summary>
 public static class VolumeDocument
 {
+    internal const string ProvisionedBy = "pv.kubernetes.io/provisioned-by";
+
+    /// <summary>Marks a <c>claimRef</c> or <c>volumeName</c> that the control plane chose, and so may undo.</summary>
+    internal const string BoundByController = "pv.kubernetes.io/bound-by-controller";
+
     /// <summary>Builds a volume backed by a directory on a node, pre-bound to the claim.</summary>
     public static JsonObject OfDirectory(PersistentVolumeClaim claim, StorageClass storageClass, string node)
     {
@@ -20,7 +26,7 @@ public static class VolumeDocument
             ["metadata"] = new JsonObject
             {
                 ["name"] = name,
-                ["annotations"] = new JsonObject { ["pv.kubernetes.io/provisioned-by"] = StorageClass.Local },
+                ["annotations"] = new JsonObject { [ProvisionedBy] = StorageClass.Local },
                 ["finalizers"] =
                     new JsonArray(PersistentVolume.ProtectionFinalizer, PersistentVolume.DirectoryFinalizer),
             },
@@ -47,8 +53,26 @@ public static class VolumeDocument
     }
 
     /// <summary>Returns a patch that binds a volume to a claim.</summary>
-    public static JsonObject BindPatch(PersistentVolumeClaim claim) =>
-        new() { ["spec"] = new JsonObject { ["claimRef"] = Reference(claim) } };
+    public static JsonObject BindPatch(PersistentVolume volume, PersistentVolumeClaim claim)
+    {
+        var patch = new JsonObject { ["spec"] = new JsonObject { ["claimRef"] = Reference(claim) } };
+        if (volume.Spec.ClaimRef is null) patch.Metadata().ObjectOrNew("annotations")[BoundByController] = "yes";
+        return patch;
+    }
+
+    /// <summary>Returns a patch that undoes <see cref="BindPatch"/>. A user's reservation by name stays.</summary>
+    public static JsonObject UnbindPatch(PersistentVolume volume)
+    {
+        var patch = new JsonObject();
+        if (volume.Metadata.Annotations?.ContainsKey(BoundByController) == true)
+        {
+            patch.Metadata().ObjectOrNew("annotations")[BoundByController] = null;
+            patch.ObjectOrNew("spec")["claimRef"] = null;
+        }
+        else patch.ObjectOrNew("spec").ObjectOrNew("claimRef")["uid"] = null;
+
+        return patch;
+    }
 
     /// <summary>Returns a patch that sets a volume's capacity to its claim's request.</summary>
     public static JsonObject ExpandPatch(PersistentVolumeClaim claim) =>

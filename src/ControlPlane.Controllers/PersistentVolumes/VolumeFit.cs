@@ -16,14 +16,29 @@ internal static class VolumeFit
 
     /// <summary>Returns whether an external provisioner created a volume, and so deletes it once released.</summary>
     public static bool HasExternalDeleter(PersistentVolume volume) =>
-        volume.Metadata.Annotations?.GetValueOrDefault("pv.kubernetes.io/provisioned-by")
+        volume.Metadata.Annotations?.GetValueOrDefault(VolumeDocument.ProvisionedBy)
             is not (null or "" or StorageClass.Local);
 
-    /// <summary>Returns the volumes that match a claim: those reserved for it first, then the smallest.</summary>
+    public static bool IsReservedFor(PersistentVolume volume, PersistentVolumeClaim claim) =>
+        volume.Spec.ClaimRef is not null && !volume.IsReservedForOtherThan(claim.Metadata);
+
+    /// <summary>
+    /// Returns the volumes that a claim without a <c>volumeName</c> can have. Those reserved for it come first, and
+    /// need neither its class nor its selector. The others are ordered by their number of access modes, then by size.
+    /// </summary>
     public static IEnumerable<PersistentVolume> Matching(
         IEnumerable<PersistentVolume> volumes, PersistentVolumeClaim claim) => volumes
-        .Where(volume => MismatchOf(volume, claim) is null).OrderBy(volume => volume.Spec.ClaimRef is null)
+        .Where(volume => Matches(volume, claim))
+        .OrderBy(volume => volume.Spec.ClaimRef is null)
+        .ThenBy(volume => volume.Spec.ClaimRef?.Uid != claim.Metadata.Uid)
+        .ThenBy(volume => volume.Spec.AccessModes.Length)
         .ThenBy(SizeOf);
+
+    public static bool Matches(PersistentVolume volume, PersistentVolumeClaim claim)
+    {
+        if (volume.Spec.ClaimRef is not null) return IsReservedFor(volume, claim) && MismatchOf(volume, claim) is null;
+        return MismatchOf(volume, claim) is null && claim.Spec.Selector?.Matches(volume.Metadata.Labels) != false;
+    }
 
     public static bool IsReachable(PersistentVolume volume, string node, IReadOnlyDictionary<string, string>? labels) =>
         (volume.LocalNode ?? node) == node && volume.Spec.NodeAffinity?.Required?.NodeSelectorTerms.Any(term =>
@@ -32,20 +47,21 @@ internal static class VolumeFit
             && term.MatchFields.All(one => one.Accepts(node))) != false;
 
     /// <summary>
-    /// Returns the reason for a mismatch, worded to follow "volume X", or null if the volume matches.
+    /// Returns the reason for a mismatch, worded to follow "volume X", or null. It ignores the selector, which applies
+    /// only if neither object names the other.
     /// </summary>
     public static string? MismatchOf(PersistentVolume volume, PersistentVolumeClaim claim)
     {
         if (volume.Metadata.IsBeingDeleted) return "is being deleted";
         if (volume.IsReservedForOtherThan(claim.Metadata)) return "already bound to a different claim.";
-        if (volume is { Spec.ClaimRef: null, Status.Phase: VolumePhase.Released })
+        if (volume.Spec.ClaimRef is null && volume.ClassName != claim.ClassName)
         {
-            return "is released and not yet available";
+            return $"is of storage class \"{volume.ClassName}\"";
         }
 
-        if ((volume.Spec.StorageClassName ?? "") != (claim.Spec.StorageClassName ?? ""))
+        if ((volume.Spec.VolumeAttributesClassName ?? "") != (claim.Spec.VolumeAttributesClassName ?? ""))
         {
-            return $"is of storage class \"{volume.Spec.StorageClassName}\"";
+            return $"has volumeAttributesClassName \"{volume.Spec.VolumeAttributesClassName}\"";
         }
 
         if (SizeOf(volume) < SizeOf(claim)) return $"is too small: {SizeOf(volume)}, requested {SizeOf(claim)}";
@@ -59,7 +75,22 @@ internal static class VolumeFit
             return $"offers only {string.Join(", ", volume.Spec.AccessModes)}";
         }
 
-        return claim.Spec.Selector?.Matches(volume.Metadata.Labels) == false ? "does not match the selector" : null;
+        return null;
+    }
+
+    /// <summary>Returns why the built-in provisioner can never provide a claim's volume, or null.</summary>
+    public static string? ProvisioningErrorOf(PersistentVolumeClaim claim)
+    {
+        if (claim.Spec.VolumeMode == "Block") return "local volumes do not support volumeMode Block; use Filesystem";
+        if (claim.Spec.DataSourceRef is { } source)
+        {
+            return $"local volumes cannot be filled from {source.Kind} \"{source.Name}\"; use the class of a CSI "
+                + "driver, or create the claim without dataSource for an empty volume";
+        }
+
+        if (claim.Spec.Selector is null) return null;
+        return "claim.spec.selector is not supported for dynamic provisioning; remove it, or create a"
+            + " PersistentVolume with these labels";
     }
 
     public static Quantity SizeOf(PersistentVolume volume) => Read(volume.Spec.Capacity);

@@ -3,63 +3,104 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
 
 /// <summary>
-/// Maintains the phase of each PersistentVolume, and removes the finalizers of a deleted one once its directory has
-/// been removed.
+/// Derives the phase of each PersistentVolume from its claim, applies the reclaim policy once that claim is gone, and
+/// removes the finalizers of a deleted volume once its directory has been removed. External provisioners delete data
+/// when they see <c>Released</c>.
 /// </summary>
 public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
 {
+    private static readonly TimeSpan PodPollInterval = TimeSpan.FromSeconds(5);
+
     public static string Name => "persistentvolume-reclaimer";
 
+    // A claim precedes the volume's reference to its UID. So if a cache that has caught up with the volume lacks it,
+    // it has been deleted.
     public static Interest Interest => Interest.For<PersistentVolume>()
-        .Watches<PersistentVolumeClaim>(VolumesOf, waitForCache: true)
-        .WatchesDeletions<PersistentVolumeClaim>(ReservedFor)
+        .Watches<PersistentVolumeClaim>(waitForCache: true)
+        .Watches<PersistentVolumeClaim>(ReservedFor)
+        .Watches<Pod>()
         .WatchesDeletions<Node>(TerminatingVolumesOn);
 
     public Plan Reconcile(PersistentVolume resource, World world)
     {
         var plan = new Plan();
-        var phase = PhaseOf(resource, world);
-        if (phase != resource.Status.Phase)
+        var claim = ClaimOf(resource, world);
+        if (IsSurplus(resource, claim) && !IsReclaimedIfSurplus(resource))
         {
-            plan.SetStatus(resource, resource with { Status = resource.Status with { Phase = phase } });
+            return plan.Patch(resource, VolumeDocument.UnbindPatch(resource));
         }
 
+        var phase = PhaseOf(resource, claim);
+        if (resource.Status.Phase == VolumePhase.Bound && phase == VolumePhase.Released && IsDeletedHere(resource))
+        {
+            if (IsStillMounted(resource, world)) return plan.RequeueAfter(PodPollInterval);
+
+            // Before the phase changes, because only this transition deletes: a volume that is created with the UID of
+            // a former claim, as from an export, must keep its data. The next reconcile sets the phase.
+            if (!resource.Metadata.IsBeingDeleted) return plan.DeleteUnchanged(resource);
+        }
+
+        plan.SetStatus(resource, resource with { Status = resource.Status with { Phase = phase } });
         if (resource.Metadata.IsBeingDeleted) RemoveFinalizers(plan, resource, phase, world);
         return plan;
     }
 
-    private static IEnumerable<ObjectName> VolumesOf(PersistentVolumeClaim claim) =>
-        claim.Spec.VolumeName is { Length: > 0 } name ? [new(null, name)] : [];
+    /// <summary>Returns whether a move or restore still decides what happens to a volume (ADR 144).</summary>
+    internal static bool IsUnfinishedCopy(PersistentVolume volume) =>
+        volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.Replaces) == true;
 
-    private static IEnumerable<ObjectName> ReservedFor(PersistentVolumeClaim claim, World world) =>
-        world.All<PersistentVolume>().Where(volume => volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid)
-            .Select(volume => new ObjectName(null, volume.Metadata.Name));
+    private static IEnumerable<ObjectName> ReservedFor(PersistentVolumeClaim claim, World world)
+    {
+        var volumes = world is IIndexedWorld indexed
+            ? indexed.Indexed<PersistentVolume>(InformerSet.VolumesByClaim, claim.Metadata.Uid)
+            : world.All<PersistentVolume>().Where(volume => volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid);
+        return volumes.Select(volume => new ObjectName(null, volume.Metadata.Name));
+    }
 
     private static IEnumerable<ObjectName> TerminatingVolumesOn(Node node, World world) => world.All<PersistentVolume>()
         .Where(volume => volume.Metadata.IsBeingDeleted && volume.LocalNode == node.Metadata.Name)
         .Select(volume => new ObjectName(null, volume.Metadata.Name));
 
-    private static string PhaseOf(PersistentVolume volume, World world)
+    private static PersistentVolumeClaim? ClaimOf(PersistentVolume volume, World world) =>
+        volume.Spec.ClaimRef is { Name: { } name } owner
+            && world.Get<PersistentVolumeClaim>(owner.Namespace, name) is { } claim && claim.Metadata.Uid == owner.Uid
+            ? claim : null;
+
+    // The claim got another volume. A directory is exempt: it is a side of a move, which releases it, and its data
+    // must not be offered to a later claim.
+    private static bool IsSurplus(PersistentVolume volume, PersistentVolumeClaim? claim) =>
+        volume.LocalNode is null && claim?.Spec.VolumeName is { Length: > 0 } bound && bound != volume.Metadata.Name;
+
+    private static bool IsReclaimedIfSurplus(PersistentVolume volume) =>
+        VolumeFit.HasExternalDeleter(volume) && volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
+
+    private static string PhaseOf(PersistentVolume volume, PersistentVolumeClaim? claim)
     {
-        var owner = volume.Spec.ClaimRef;
-        if (owner?.Uid is not { Length: > 0 } uid) return VolumePhase.Available;
-        if (volume.Status.Phase == VolumePhase.Released) return VolumePhase.Released;
-        var claim = world.Get<PersistentVolumeClaim>(owner.Namespace, owner.Name!);
+        if (string.IsNullOrEmpty(volume.Spec.ClaimRef?.Uid)) return VolumePhase.Available;
+        if (claim?.Spec.VolumeName == volume.Metadata.Name) return VolumePhase.Bound;
+        var current = volume.Status.Phase ?? VolumePhase.Pending;
+        var isUnwanted = claim is null ? !IsUnfinishedCopy(volume) : IsSurplus(volume, claim);
+        return isUnwanted && current != VolumePhase.Failed ? VolumePhase.Released : current;
+    }
 
-        // The claim was deleted, or got another volume, while this one was being provisioned.
-        var isSurplus = claim?.Metadata.Uid != uid
-            || (claim.Spec.VolumeName is { Length: > 0 } bound && bound != volume.Metadata.Name);
-        if (isSurplus && VolumeFit.HasExternalDeleter(volume)) return VolumePhase.Released;
-        if (claim?.Metadata.Uid == uid) return VolumePhase.Bound;
+    // The object of a CSI driver's volume is the only record of its storage, so only its provisioner deletes it.
+    private static bool IsDeletedHere(PersistentVolume volume) => volume.Spec.PersistentVolumeReclaimPolicy == "Delete"
+        && volume.DriverSource is null && !VolumeFit.HasExternalDeleter(volume);
 
-        // A claim missing from the cache may just be late. If the volume was already Bound, the claim was
-        // force-deleted.
-        if (volume.Status.Phase == VolumePhase.Bound) return VolumePhase.Released;
-        return volume.Status.Phase ?? VolumePhase.Pending;
+    // Removing a claim's finalizers by hand deletes it under its pods.
+    private static bool IsStillMounted(PersistentVolume volume, World world)
+    {
+        if (volume.LocalNode is not { } node || volume.Spec.ClaimRef is not { Name: { } name } owner) return false;
+        var recreated = world.Get<PersistentVolumeClaim>(owner.Namespace, name)?.Metadata.CreationTimestamp;
+        return world.PodsOnNode(node).Any(pod => pod.Metadata.Namespace == owner.Namespace && !pod.IsFinished
+            && pod.Metadata.DeletionGracePeriodSeconds != 0 && !(pod.Metadata.CreationTimestamp >= recreated)
+            && pod.Spec.Volumes.Any(one => one.ClaimNameIn(pod.Metadata.Name) == name));
     }
 
     private static void RemoveFinalizers(Plan plan, PersistentVolume volume, string phase, World world)

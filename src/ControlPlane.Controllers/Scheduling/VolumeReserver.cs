@@ -102,7 +102,7 @@ internal sealed class VolumeReserver(ControllerContext context, ClusterState sta
                 }
                 else if (!volumes.Storage.IsReserved(volume))
                 {
-                    await PatchAsync(volume, VolumeDocument.BindPatch(claim), cancellationToken);
+                    await PatchAsync(volume, VolumeDocument.BindPatch(volume, claim), cancellationToken);
                     volumes.Storage.Assume(volume, claim);
                 }
             }

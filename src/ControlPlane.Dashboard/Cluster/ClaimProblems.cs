@@ -42,7 +42,7 @@ internal static class ClaimProblems
 
         // Events expire after an hour, so derive what the spec shows.
         if (claim.Spec.VolumeName is { Length: > 0 }) return null;
-        if (claim.Spec.StorageClassName is not { Length: > 0 } name)
+        if (claim.ClassName is not { Length: > 0 } name)
         {
             return "No PersistentVolume matches it, and it names no storage class. Create a volume for it.";
         }

@@ -19,6 +19,8 @@ public static class CsiKinds
 
     public static ResourceDescriptor Capacities { get; } = Of("csistoragecapacities");
 
+    internal static ResourceDescriptor AttributesClasses { get; } = Of("volumeattributesclasses");
+
     /// <summary>Returns a volume's name in a node's <c>status.volumesInUse</c>.</summary>
     public static string UniqueName(CsiVolumeSource volume) =>
         $"kubernetes.io/csi/{volume.Driver}^{volume.VolumeHandle}";

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
@@ -34,6 +35,10 @@ public sealed record PersistentVolumeClaim : IResource<PersistentVolumeClaim>
     /// <summary>The node of the claim's first pod, or null if no pod has been scheduled yet.</summary>
     [JsonIgnore]
     public string? SelectedNode => Metadata.Annotations?.GetValueOrDefault(SelectedNodeAnnotation);
+
+    /// <summary>The storage class, or "" for none. The legacy annotation takes precedence over the spec.</summary>
+    internal string ClassName =>
+        Metadata.Annotations?.GetValueOrDefault(StorageClass.LegacyAnnotation) ?? Spec.StorageClassName ?? "";
 }
 
 public sealed record ClaimSpec
@@ -59,7 +64,16 @@ public sealed record ClaimSpec
 
     /// <summary>The name of the bound or requested volume.</summary>
     public string? VolumeName { get; init; }
+
+    [JsonInclude]
+    internal string? VolumeAttributesClassName { get; init; }
+
+    /// <summary>The object whose data a new volume must have. The server also sets it from <c>dataSource</c>.</summary>
+    [JsonInclude]
+    internal ClaimDataSource? DataSourceRef { get; init; }
 }
+
+internal sealed record ClaimDataSource(string? ApiGroup, string? Kind, string? Name, string? Namespace);
 
 public sealed record ClaimResources
 {
@@ -77,6 +91,9 @@ public sealed record ClaimStatus
 
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Capacity { get; init; }
+
+    [JsonInclude]
+    internal string? CurrentVolumeAttributesClassName { get; init; }
 }
 
 [JsonSerializable(typeof(PersistentVolumeClaim))]

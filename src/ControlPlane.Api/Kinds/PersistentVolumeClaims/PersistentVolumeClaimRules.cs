@@ -41,7 +41,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             // Mutating webhooks see both.
             document.ObjectOrNew("status").DefaultText("phase", ClaimPhase.Pending);
             VolumeChecks.AddFinalizer(document, PersistentVolumeClaim.ProtectionFinalizer);
-            if (!spec.Has("storageClassName") && StorageClassRules.DefaultOne.FindName(others) is { } chosen)
+            if (VolumeChecks.ClassOf(document) is null && StorageClassRules.DefaultOne.FindName(others) is { } chosen)
             {
                 spec["storageClassName"] = chosen;
             }
@@ -49,7 +49,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             return;
         }
 
-        AdmitResize(document, spec, others);
+        AdmitResize(document, others);
     }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
@@ -94,11 +94,25 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         {
             spec.Forbidden("", "spec is immutable after creation except resources.requests for bound claims");
         }
-        else if (SizeOf(updated.Value) < SizeOf(existing))
+        else if (SizeOf(updated.Value) < SizeOf(existing)
+            && !(SizeOf(updated.Value) > Read(existing.At("status", "capacity", "storage"))))
         {
+            // An expansion that has not happened yet can be retried with a smaller size.
             spec.ChildOrEmpty("resources", "requests").Forbidden("storage",
-                "field can not be less than previous value");
+                "field can not be less than status.capacity");
         }
+
+        CheckLegacyClass(updated, existing);
+    }
+
+    // Quota is charged to the class, so the annotation may only move into the spec.
+    private static void CheckLegacyClass(ObjectCheck updated, JsonObject existing)
+    {
+        var before = existing.Text("metadata", "annotations", StorageClass.LegacyAnnotation);
+        var after = updated.Value.Text("metadata", "annotations", StorageClass.LegacyAnnotation);
+        if (after == before || (after == "" && updated.Value.Text("spec", "storageClassName") == before)) return;
+        updated.ChildOrEmpty("metadata", "annotations")
+            .Invalid(StorageClass.LegacyAnnotation, after, "field is immutable");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -111,29 +125,28 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             document.Text("spec", "volumeName"),
             isBound ? document.At("status", "capacity", "storage")?.ToString() ?? "0" : "",
             isBound ? VolumeChecks.AbbreviateModes(document.Texts("status", "accessModes")) : "",
-            document.Text("spec", "storageClassName"),
-            VolumeChecks.Unset,
+            VolumeChecks.ClassOf(document) ?? "",
+            VolumeChecks.AttributesClass(document),
             Cell.Age(document, now),
             document.Text("spec", "volumeMode"),
         ];
     }
 
-    private static void AdmitResize(JsonObject document, JsonObject spec, Surroundings others)
+    private static void AdmitResize(JsonObject document, Surroundings others)
     {
         var @namespace = document.Text("metadata", "namespace");
         var name = document.Text("metadata", "name");
         if (others.Find(PersistentVolumeClaim.Resource, @namespace, name) is not { } existing) return;
         if (!(SizeOf(document) > SizeOf(existing))) return;
-        var className = spec.Text("storageClassName");
+        var className = VolumeChecks.ClassOf(existing) ?? "";
         if (others.Find(StorageClass.Resource, null, className).Flag("allowVolumeExpansion") == true) return;
         throw ApiErrors.Forbidden(PersistentVolumeClaim.Resource, name,
             "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must"
             + $" support resize: class \"{className}\" does not have allowVolumeExpansion: true");
     }
 
-    private static Quantity SizeOf(JsonObject claim) =>
-        claim.At("spec", "resources", "requests", "storage") is { } size
-            && Quantity.TryParse(size.ToString(), out var amount)
-            ? amount
-            : Quantity.Zero;
+    private static Quantity SizeOf(JsonObject claim) => Read(claim.At("spec", "resources", "requests", "storage"));
+
+    private static Quantity Read(JsonNode? size) =>
+        size is not null && Quantity.TryParse(size.ToString(), out var amount) ? amount : Quantity.Zero;
 }

@@ -63,6 +63,10 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     [JsonIgnore]
     public bool IsMultiNode => Spec.AccessModes.Contains("ReadWriteMany") || Spec.AccessModes is ["ReadOnlyMany"];
 
+    /// <summary>The storage class, or "" for none. The legacy annotation takes precedence over the spec.</summary>
+    internal string ClassName =>
+        Metadata.Annotations?.GetValueOrDefault(StorageClass.LegacyAnnotation) ?? Spec.StorageClassName ?? "";
+
     /// <summary>Returns whether <c>claimRef</c> names another claim. Without a UID, only the name counts.</summary>
     public bool IsReservedForOtherThan(ObjectMeta claim) => Spec.ClaimRef is { } owner
         && (owner.Name != claim.Name || owner.Namespace != claim.Namespace
@@ -109,6 +113,9 @@ public sealed record VolumeSpec
     public string? StorageClassName { get; init; }
 
     public string? VolumeMode { get; init; }
+
+    [JsonInclude]
+    internal string? VolumeAttributesClassName { get; init; }
 }
 
 /// <summary>A CSI volume source.</summary>

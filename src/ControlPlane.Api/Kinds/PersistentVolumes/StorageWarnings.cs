@@ -12,7 +12,8 @@ internal static class StorageWarnings
     private const string Volume = "core.v1.PersistentVolumeSpec", Claim = "core.v1.PersistentVolumeClaimSpec";
     private const string Class = "storage.v1.StorageClass", Policy = "persistentVolumeReclaimPolicy";
     private const string Driver = "storage.v1.CSIDriverSpec";
-    private const string NoCopy = "new volumes are empty; copy the data in a Job";
+    internal const string NoCopy =
+        "the built-in provisioner cannot copy data, so the claim stays pending; use a CSI driver's class, or remove it";
     private const string IsDirectory = "the volume is a directory on a file system that the node has already mounted";
 
     private static readonly string[] DriverFields =
@@ -24,8 +25,8 @@ internal static class StorageWarnings
     public static readonly TypeWarning[] All =
     [
         .. WithoutDriver(Claim, IsLocalClaim),
-        NoEffect(Claim, "dataSourceRef", NoCopy, IsLocalClaim),
-        NoEffect(Claim, "dataSource", NoCopy, claim => IsLocalClaim(claim) && !claim.Has("dataSourceRef")),
+        About(Claim, "dataSourceRef", NoCopy, IsLocalClaim),
+        About(Claim, "dataSource", NoCopy, claim => IsLocalClaim(claim) && !claim.Has("dataSourceRef")),
         NoEffect("core.v1.VolumeResourceRequirements", "limits", "the size of a volume is its request"),
 
         .. WithoutDriver(Volume, volume => !HasDriver(volume)),
@@ -64,7 +65,8 @@ internal static class StorageWarnings
 
     // Admission warns about a data source for other classes of the built-in provisioner.
     private static bool IsLocalClaim(ObjectCheck claim) =>
-        claim.Value.TextOrNull("storageClassName") is null or "local" && !claim.Has("volumeName");
+        claim.Value.TextOrNull("storageClassName") is null or "local" && !claim.Has("volumeName")
+        && claim.Parent?.Value.TextOrNull("metadata", "annotations", StorageClass.LegacyAnnotation) is null or "local";
 
     private static bool HasDriver(ObjectCheck volume) => volume.Text("csi", "driver") is not ("" or StorageClass.Local);
 

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -9,9 +10,6 @@ namespace ControlPlane.Api.Kinds.PersistentVolumes;
 /// <summary>Validation and table cells shared by volumes and claims.</summary>
 internal static class VolumeChecks
 {
-    /// <summary>The cell that Kubernetes prints for an unset VolumeAttributesClass.</summary>
-    public const string Unset = "<unset>";
-
     private const string OnePod = "ReadWriteOncePod";
 
     public static readonly TypeRule[] All =
@@ -58,6 +56,15 @@ internal static class VolumeChecks
         if (finalizers.Contains(finalizer)) return;
         document.Metadata().SetTexts("finalizers", [.. finalizers, finalizer]);
     }
+
+    /// <summary>Returns the class of a claim or a volume, or null if it names none.</summary>
+    public static string? ClassOf(JsonObject document) =>
+        document.TextOrNull("metadata", "annotations", StorageClass.LegacyAnnotation)
+            ?? document.TextOrNull("spec", "storageClassName");
+
+    /// <summary>Returns the VolumeAttributesClass cell.</summary>
+    public static string AttributesClass(JsonObject document) =>
+        document.Text("spec", "volumeAttributesClassName") is [_, ..] name ? name : "<unset>";
 
     /// <summary>Returns the Status cell.</summary>
     public static string Phase(JsonObject document) =>

@@ -142,7 +142,7 @@ public static class QuotaUsage
         var usage = Of(PersistentVolumeClaim.Resource);
         _ = Quantity.TryParse(claim.Spec.Resources.Requests?.GetValueOrDefault("storage") ?? "0", out var size);
         usage[Storage] = size;
-        if (claim.Spec.StorageClassName is not { Length: > 0 } storageClass) return usage;
+        if (claim.ClassName is not { Length: > 0 } storageClass) return usage;
         usage[storageClass + OfClass + Storage] = size;
         usage[storageClass + OfClass + "persistentvolumeclaims"] = Quantity.FromValue(1);
         return usage;

@@ -14,6 +14,9 @@ public sealed record StorageClass : IResource<StorageClass>
     /// <summary>The annotation that marks the default class.</summary>
     public const string DefaultAnnotation = "storageclass.kubernetes.io/is-default-class";
 
+    /// <summary>The annotation with which older manifests name the class of a claim or a volume.</summary>
+    internal const string LegacyAnnotation = "volume.beta.kubernetes.io/storage-class";
+
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("storage.k8s.io", "v1", "storageclasses");
 
     public static JsonTypeInfo<StorageClass> TypeInfo { get; } =

@@ -38,7 +38,7 @@ internal sealed class StorageView(
 
     /// <summary>Returns the class of an unbound claim that the scheduler must find a volume for, or null.</summary>
     public StorageClass? DelayingClassOf(PersistentVolumeClaim claim) => string.IsNullOrEmpty(claim.Spec.VolumeName)
-        && find(StorageClass.Resource, null, claim.Spec.StorageClassName ?? "")?.As<StorageClass>() is { } found
+        && find(StorageClass.Resource, null, claim.ClassName)?.As<StorageClass>() is { } found
         && VolumeFit.WaitsForScheduler(found) ? found : null;
 
     /// <summary>Returns the name of the CSI driver that has or may provision a claim's volume, or null.</summary>
@@ -68,25 +68,36 @@ internal sealed class StorageView(
         return claim.SelectedNode is null ? matching : [];
     }
 
-    /// <summary>Returns a test of whether a class can provision a claim for a node.</summary>
+    /// <summary>Returns the volume whose <c>claimRef</c> will bind it to an unbound claim, or null.</summary>
+    public PersistentVolume? ReservedFor(PersistentVolumeClaim claim) => VolumeFit.Matching(
+        list(PersistentVolume.Resource).Select(one => one.As<PersistentVolume>())
+            .Where(volume => VolumeFit.IsReservedFor(volume, claim)),
+        claim).FirstOrDefault();
+
+    /// <summary>Returns a test of whether a driver reports too little capacity on a node for a claim.</summary>
+    public Func<NodeAttributes, bool> LacksCapacityOn(PersistentVolumeClaim claim, StorageClass storageClass)
+    {
+        var driver = DocumentOf(find(CsiKinds.Drivers, null, storageClass.Provisioner));
+
+        // The reported capacity may already exclude a claim that is being provisioned.
+        if (claim.SelectedNode is not null || driver.Flag("spec", "storageCapacity") != true) return _ => false;
+        var spacious = list(CsiKinds.Capacities).Select(DocumentOf)
+            .Where(one => one.Text("storageClassName") == storageClass.Metadata.Name
+                && Quantity.TryParse($"{one.At("maximumVolumeSize") ?? one.At("capacity")}", out var size)
+                && size >= VolumeFit.SizeOf(claim))
+            .Select(one => one.At("nodeTopology")?.Deserialize(LabelSelectorSpec.TypeInfo)).ToList();
+        return node => !spacious.Exists(topology => topology?.Matches(node.Labels) == true);
+    }
+
+    /// <summary>Returns a test of whether a class can provision a claim for a node, given capacity.</summary>
     public Func<NodeAttributes, bool> ProvisionableOn(PersistentVolumeClaim claim, StorageClass storageClass)
     {
-        var name = storageClass.Metadata.Name;
-        var driver = storageClass.Provisioner;
-        if (driver == VolumeFit.NoProvisioner) return _ => false;
-
-        // The reported capacity may already exclude this claim.
+        if (storageClass.Provisioner == VolumeFit.NoProvisioner) return _ => false;
         if (claim.SelectedNode is { } selected) return node => node.Name == selected;
-        var allowed = DocumentOf(find(StorageClass.Resource, null, name)).Items("allowedTopologies").ToList();
-        var spacious = DocumentOf(find(CsiKinds.Drivers, null, driver)).Flag("spec", "storageCapacity") != true ? null
-            : list(CsiKinds.Capacities).Select(DocumentOf)
-                .Where(one => one.Text("storageClassName") == name
-                    && Quantity.TryParse($"{one.At("maximumVolumeSize") ?? one.At("capacity")}", out var size)
-                    && size >= VolumeFit.SizeOf(claim))
-                .Select(one => one.At("nodeTopology")?.Deserialize(LabelSelectorSpec.TypeInfo)).ToList();
-        return node => spacious?.Exists(topology => topology?.Matches(node.Labels) == true) != false
-            && (allowed.Count == 0 || allowed.Exists(term => term.Items("matchLabelExpressions").All(rule =>
-                node.Labels.TryGetValue(rule.Text("key"), out var value) && rule.Texts("values").Contains(value))));
+        var allowed = DocumentOf(find(StorageClass.Resource, null, storageClass.Metadata.Name))
+            .Items("allowedTopologies").ToList();
+        return node => allowed.Count == 0 || allowed.Exists(term => term.Items("matchLabelExpressions").All(rule =>
+            node.Labels.TryGetValue(rule.Text("key"), out var value) && rule.Texts("values").Contains(value)));
     }
 
     private JsonObject? DocumentOf(ResourceObject? item) =>

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Scheduler.Constraints;
 
 namespace ControlPlane.Controllers.Scheduling.Constraints;
@@ -115,11 +116,18 @@ internal sealed class VolumeConstraints(
     private string? WhyUnbound(PersistentVolumeClaim claim)
     {
         if (claim.Spec.VolumeName is { Length: > 0 } volume) return $"persistentvolume \"{volume}\" not found";
-        if (claim.Spec.StorageClassName is not { Length: > 0 } name) return "no storage class and no matching volume";
+        if (claim.ClassName is not { Length: > 0 } name) return "no storage class and no matching volume";
         var found = find(StorageClass.Resource, null, name)?.As<StorageClass>();
         if (found is null) return $"storage class \"{name}\" not found";
-        return found.Provisioner == StorageClass.Local || Storage.DelayingClassOf(claim) is not null
-            ? null : $"no matching volume of storage class \"{name}\"";
+        if (found.Provisioner != StorageClass.Local)
+        {
+            return Storage.DelayingClassOf(claim) is null ? $"no matching volume of storage class \"{name}\"" : null;
+        }
+
+        // The reserved volume determines the node.
+        return Storage.ReservedFor(claim) is { } reserved
+            ? $"it is being bound to persistentvolume \"{reserved.Metadata.Name}\""
+            : VolumeFit.ProvisioningErrorOf(claim);
     }
 
     private VolumeAffinity? PlaceOf(PersistentVolumeClaim claim)

@@ -27,14 +27,15 @@ internal sealed class VolumeFilter
         foreach (var claim in _claims.OrderBy(VolumeFit.SizeOf))
         {
             if (storage.DelayingClassOf(claim) is not { } storageClass) continue;
-            _unbound.Add(new(claim, storage.CandidatesFor(claim), storage.ProvisionableOn(claim, storageClass)));
+            _unbound.Add(new(claim, storage.CandidatesFor(claim), storage.ProvisionableOn(claim, storageClass),
+                storage.LacksCapacityOn(claim, storageClass)));
         }
     }
 
     /// <summary>Returns why the node is unsuitable, in kube-scheduler's wording, or null.</summary>
     public string? RejectionReason(NodeAttributes node)
     {
-        if (Choose(node) is not { } chosen) return "node(s) didn't find available persistent volumes to bind";
+        if (Choose(node) is not { } chosen) return WhyNoVolume(node);
         foreach (var claims in _claims.GroupBy(claim =>
             chosen.Find(one => ReferenceEquals(one.Claim, claim)).Volume is { } existing
                 ? existing.DriverSource?.Driver : _storage.DriverOf(claim)))
@@ -58,24 +59,31 @@ internal sealed class VolumeFilter
     public List<(PersistentVolumeClaim Claim, PersistentVolume? Volume)>? Choose(NodeAttributes node)
     {
         List<(PersistentVolumeClaim Claim, PersistentVolume? Volume)> chosen = [];
-        foreach (var (claim, candidates, canProvision) in _unbound)
+        foreach (var (claim, candidates, canProvision, lacksCapacity) in _unbound)
         {
             var volume = candidates.Find(one => VolumeFit.IsReachable(one, node.Name, node.Labels)
                 && !chosen.Exists(taken => taken.Volume?.Metadata.Name == one.Metadata.Name));
-            if (volume is null && (candidates is [var only] && _storage.IsReserved(only) || !canProvision(node)))
-            {
-                return null;
-            }
-
+            var isReserved = candidates is [var only] && _storage.IsReserved(only);
+            if (volume is null && (isReserved || !canProvision(node) || lacksCapacity(node))) return null;
             chosen.Add((claim, volume));
         }
 
         return chosen;
     }
 
+    private string WhyNoVolume(NodeAttributes node)
+    {
+        var claim = _unbound.Find(one => one.CanProvision(node) && one.LacksCapacity(node)
+            && !one.Candidates.Exists(volume => VolumeFit.IsReachable(volume, node.Name, node.Labels)))?.Claim;
+        return claim is null ? "node(s) didn't find available persistent volumes to bind"
+            : $"node(s) did not have enough free storage for {VolumeFit.SizeOf(claim)} of class {claim.ClassName} "
+                + "(see kubectl get csistoragecapacities -A)";
+    }
+
     private bool RunsAnywhere(string driver) => _runsAnywhere.TryGetValue(driver, out var known)
         ? known : _runsAnywhere[driver] = _storage.RunsAnywhere(driver);
 
     private sealed record Unbound(
-        PersistentVolumeClaim Claim, List<PersistentVolume> Candidates, Func<NodeAttributes, bool> CanProvision);
+        PersistentVolumeClaim Claim, List<PersistentVolume> Candidates, Func<NodeAttributes, bool> CanProvision,
+        Func<NodeAttributes, bool> LacksCapacity);
 }

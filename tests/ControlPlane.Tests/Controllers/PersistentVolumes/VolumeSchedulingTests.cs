@@ -107,7 +107,7 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
         var uid = _cluster.AddClaim("data", "storageClassName: disks").Uid;
         AddPod("p", "data");
         _cluster.StartScheduler();
-        await _cluster.UntilEventAsync("3 node(s) didn't find available");
+        await _cluster.UntilEventAsync("2 node(s) did not have enough free storage for 1Gi of class disks");
         _cluster.Patch("csistoragecapacities/c", "capacity: 1Gi");
         await _cluster.UntilEventAsync("external provisioner 'd.test'");
         Assert.Equal("c", _cluster.Find("pvc/data").Text("metadata", "annotations", Selected));
