@@ -5,6 +5,7 @@ using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 
@@ -50,7 +51,7 @@ internal sealed class DefinitionDeletion : KeyedController<string>
         }
 
         if (CustomDefinition.Read(item)?.Stored is { } kind
-            && !await DeleteAllAsync(kind, cancellationToken))
+            && !await DeleteAllAsync(item, kind, cancellationToken))
         {
             return SyncResult.Done(PollInterval);
         }
@@ -81,7 +82,8 @@ internal sealed class DefinitionDeletion : KeyedController<string>
             : await ExecuteAsync(new Plan().Patch(item, []), cancellationToken);
 
     // Returns true if no objects remain.
-    private async Task<bool> DeleteAllAsync(ResourceDescriptor kind, CancellationToken cancellationToken)
+    private async Task<bool> DeleteAllAsync(
+        ResourceObject definition, ResourceDescriptor kind, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -94,6 +96,10 @@ internal sealed class DefinitionDeletion : KeyedController<string>
             }
 
             if (plan.Steps.Count == 0) return false;
+
+            // The cache may lack that the definition was removed and created again, with new objects.
+            var current = await Context.Client.FindAsync(definition.Key, cancellationToken);
+            if (current?.Uid != definition.Uid) return false;
             foreach (var rejected in (await _executor.ExecutePerObjectAsync(plan, cancellationToken))
                 .OfType<PlanOutcome.Rejected>())
             {

@@ -66,7 +66,10 @@ public sealed class JobReconciler : IReconciler<Job>
 
         var end = job.Status.Conditions.First(condition => condition is { IsTrue: true, Type: "Complete" or "Failed" });
         var left = Saturating.Add(end.LastTransitionTime ?? now, Saturating.Seconds(seconds)) - now;
-        return left <= TimeSpan.Zero ? plan.Delete(job, DeletePropagation.Foreground) : plan.RequeueAfter(left);
+        if (left > TimeSpan.Zero) return plan.RequeueAfter(left);
+
+        // The cache may lack that the user has just raised the time to live.
+        return plan.DeleteUnchanged(job, DeletePropagation.Foreground);
     }
 
     // The Job is being deleted, so its counts no longer matter. Remove the finalizers so that the pods can be deleted.

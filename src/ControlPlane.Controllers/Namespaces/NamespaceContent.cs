@@ -1,16 +1,32 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Controllers.Jobs;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Workflows;
 
 namespace ControlPlane.Controllers.Namespaces;
 
 /// <summary>Plans the deletion of a terminating namespace's content and reports progress in its conditions.</summary>
 internal static class NamespaceContent
 {
+    // These hold a stopped pod until its owner has read the result, or is deleted.
+    private static readonly string[] TrackingFinalizers =
+        [JobPods.TrackingFinalizer, StepJobs.Finalizer, Framework.TrackingFinalizer];
+
+    /// <summary>Returns whether the namespace's other objects must wait for a pod.</summary>
+    public static bool DelaysOthers(ResourceObject item)
+    {
+        var metadata = item.ToDocument().Metadata();
+        if (!metadata.Has("deletionTimestamp") || metadata.Number("deletionGracePeriodSeconds") > 0) return true;
+        return metadata.Texts("finalizers").Except(TrackingFinalizers).Any();
+    }
+
     /// <summary>Deletes every object that is not already terminating.</summary>
     public static Plan DeleteAll(IReadOnlyList<ResourceObject> content)
     {

@@ -2,14 +2,16 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Namespaces;
 
-/// <summary>Deletes the content of a terminating namespace and then finalizes it.</summary>
+/// <summary>Deletes the pods of a terminating namespace, then its other content, and finalizes it.</summary>
 /// <remarks>
 /// Not a plain reconciler, because caches are not sufficient: the last object may have been created just before the
 /// server started rejecting new ones, and a stale cache would let the namespace be removed with that object still in
@@ -51,25 +53,37 @@ internal sealed class NamespaceDeletion : KeyedController<string>
             return SyncResult.Done();
         }
 
-        var content = new List<ResourceObject>();
-        var custom = await CustomKindInformers.ReadAsync(Context.Client, cancellationToken);
-        foreach (var kind in _kinds.Concat(custom.Where(kind => kind.IsNamespaced)))
-        {
-            content.AddRange(await ListAsync(kind, key, cancellationToken));
-        }
-
+        // Pods go first, as in Kubernetes: until they have stopped, they need their NetworkPolicies and accounts.
+        var pods = await ListAsync(Pod.Resource, key, cancellationToken);
+        var content = pods.Any(NamespaceContent.DelaysOthers) ? pods : await ListAllAsync(key, cancellationToken);
         if (content.Count == 0)
         {
             await FinalizeAsync(key, cancellationToken);
             return SyncResult.Done();
         }
 
+        // The cache may lack that the namespace was removed and created again. The content would then be the new one's.
+        var current = await Context.Client.FindAsync<Namespace>(null, key, cancellationToken);
+        if (current?.Metadata.Uid != @namespace.Metadata.Uid) return SyncResult.Done();
         var outcomes = await _executor.ExecutePerObjectAsync(NamespaceContent.DeleteAll(content), cancellationToken);
         var rejected = outcomes.OfType<PlanOutcome.Rejected>().ToList();
         foreach (var denial in rejected) Context.Logger.Rejected(Name, denial.Subject, denial.Status.Message);
         await _executor.ExecuteAsync(
             NamespaceContent.Report(@namespace, content, rejected, Context.Time.GetUtcNow()), cancellationToken);
         return rejected.Count > 0 ? SyncResult.Failed() : SyncResult.Done(PollInterval);
+    }
+
+    private async Task<IReadOnlyList<ResourceObject>> ListAllAsync(
+        string @namespace, CancellationToken cancellationToken)
+    {
+        var content = new List<ResourceObject>();
+        var custom = await CustomKindInformers.ReadAsync(Context.Client, cancellationToken);
+        foreach (var kind in _kinds.Concat(custom.Where(kind => kind.IsNamespaced)))
+        {
+            content.AddRange(await ListAsync(kind, @namespace, cancellationToken));
+        }
+
+        return content;
     }
 
     private async Task<IReadOnlyList<ResourceObject>> ListAsync(

@@ -6,6 +6,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
@@ -103,6 +104,42 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         _api.Patch(new(ConfigMap.Resource, "team", "held"), Parse("""{"metadata":{"finalizers":null}}"""));
         await _api.Until(() => _api.Find<Namespace>(null, "team") is null ? _api : null, "the namespace is gone");
         Assert.DoesNotContain(_api.All(ConfigMap.Resource), item => item.Namespace == "team");
+    }
+
+    [Fact]
+    public async Task A_namespace_keeps_its_other_objects_until_its_pods_have_stopped()
+    {
+        _api.Create(Namespace.Resource, Parse("""{"metadata":{"name":"team"},"spec":{"finalizers":["kubernetes"]}}"""));
+        var map = _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"c","namespace":"team"}}""")).Key;
+        var pod = _api.Create(Pod.Resource, Parse("""
+            {"metadata": {"name": "p", "namespace": "team", "finalizers": ["example.com/wait"]},
+             "spec": {"containers": [{"name": "c", "image": "i"}]}}
+            """)).Key;
+        Start();
+        _api.Delete(new(Namespace.Resource, null, "team"), new());
+        await _api.Until(() => _api.Find<Namespace>(null, "team")!.Status.Conditions.Find("NamespaceContentRemaining")
+            is { Message: "Some resources are remaining: pods has 1 resource instances" } found ? found : null, "pods");
+        Assert.NotNull(_api.Find(map));
+
+        _api.Patch(pod, Parse("""{"metadata":{"finalizers":null}}"""));
+        await _api.Until(() => _api.Find<Namespace>(null, "team") is null ? _api : null, "the namespace is gone");
+    }
+
+    [Fact]
+    public async Task A_task_that_its_framework_never_acknowledges_does_not_block_a_namespace()
+    {
+        _api.Create(Namespace.Resource, Parse("""{"metadata":{"name":"team"},"spec":{"finalizers":["kubernetes"]}}"""));
+        var uid = _api.Create(Framework.Resource,
+            Parse("""{"metadata":{"name":"f","namespace":"team"},"spec":{"resources":{"cpu":1}}}""")).Uid;
+        _api.Create(Pod.Resource, Parse($$"""
+            {"metadata": {"name": "p", "namespace": "team", "finalizers": ["{{Framework.TrackingFinalizer}}"],
+              "ownerReferences": [{"apiVersion": "controlplane.dev/v1", "kind": "Framework", "name": "f",
+                "uid": "{{uid}}", "controller": true}]},
+             "spec": {"containers": [{"name": "c", "image": "i"}]} }
+            """));
+        Start();
+        _api.Delete(new(Namespace.Resource, null, "team"), new());
+        await _api.Until(() => _api.Find<Namespace>(null, "team") is null ? _api : null, "the namespace is gone");
     }
 
     [Fact]
