@@ -54,6 +54,9 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
             {
                 TransferSocket.Probe => "",
                 TransferSocket.Import => await ImportAsync(session, path, volume),
+
+                // A backup or a move would make the old data look current.
+                _ when directories.StalenessOf(volume) is { } staleness => throw new IOException(staleness),
                 _ when !Directory.Exists(path) => throw new IOException(
                     $"the directory {path} does not exist; start a pod that mounts the claim, or restore a backup"),
                 TransferSocket.Export => await ExportAsync(session, path, request.VolumeSubPath ?? "."),
@@ -107,6 +110,7 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
             RecursiveDelete.Delete(partial);
             try
             {
+                directories.SecureRoot();
                 Directory.CreateDirectory(partial);
                 if (VolumeDirectories.HasQuota(volume)) ProjectQuota.Assign(partial);
                 using var writer = new LayerWriter(partial)

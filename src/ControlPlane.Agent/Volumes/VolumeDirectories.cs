@@ -12,6 +12,10 @@ namespace ControlPlane.Agent.Volumes;
 /// <param name="data">The agent's data directory.</param>
 internal sealed class VolumeDirectories(string data)
 {
+    private const UnixFileMode OwnerOnly = AtomicFile.OwnerOnly | UnixFileMode.UserExecute;
+
+    private readonly VolumeRecords _records = new(Path.GetFullPath(data));
+
     public string Root { get; } = Path.Combine(Path.GetFullPath(data), "volumes");
 
     /// <summary>Returns the names of all directories, which are the handles of their volumes.</summary>
@@ -29,9 +33,41 @@ internal sealed class VolumeDirectories(string data)
 
     public bool Exists(PersistentVolume volume) => Directory.Exists(PathOf(volume));
 
+    /// <summary>Creates <see cref="Root"/> or repairs its mode. The volumes in it are world-writable.</summary>
+    public void SecureRoot()
+    {
+        var root = Directory.CreateDirectory(Root);
+        if ((root.UnixFileMode & ~(OwnerOnly | UnixFileMode.SetGroup)) != 0) root.UnixFileMode = OwnerOnly;
+    }
+
+    /// <summary>Records on disk that a volume's directory exists, or that a copy has superseded it.</summary>
+    public void Record(PersistentVolume volume)
+    {
+        var isSuperseded = volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.SupersededBy) == true;
+        if (isSuperseded || Exists(volume)) _records.Save(volume);
+    }
+
+    /// <summary>Returns why a volume's claim must not use its directory, as after a cluster restore, or null.</summary>
+    public string? StalenessOf(PersistentVolume volume)
+    {
+        // An administrator may give a retained source to another claim.
+        if (_records.Of(volume)?.SupersededBy.Split('/') is not [var claimUid, var node, var copy]
+            || claimUid != volume.Spec.ClaimRef?.Uid) return null;
+        return $"claim {volume.Spec.ClaimRef.Namespace}/{volume.Spec.ClaimRef.Name} was moved or restored after the "
+            + $"cluster's backup, and its newer data is in volumes/{copy} on node {node}; replace {PathOf(volume)} "
+            + $"with that directory, and then delete {_records.PathOf(volume.Spec.Csi!.VolumeHandle)}";
+    }
+
+    /// <summary>Returns the claim that last had a directory, as <c>NAMESPACE/NAME</c>, or null if unknown.</summary>
+    public string? ClaimOf(string name) => _records.Find(name) is { Claim: [_, ..] claim } ? claim : null;
+
+    /// <summary>Returns whether a directory is a copy that a pod has used, and that no other has superseded.</summary>
+    public bool IsNewestCopy(string name) =>
+        File.Exists(UseMarkOf(name)) && _records.Find(name) is not { SupersededBy: [_, ..] };
+
     /// <summary>Returns the directory of a volume on this node, creating it at its first use.</summary>
     /// <param name="wasUsed">Whether there is evidence of an earlier use besides the volume's status.</param>
-    /// <exception cref="VolumeMountException">The directory is lost.</exception>
+    /// <exception cref="VolumeMountException">The directory is lost or superseded.</exception>
     public string Ensure(PersistentVolume volume, bool wasUsed)
     {
         var path = PathOf(volume);
@@ -42,7 +78,10 @@ internal sealed class VolumeDirectories(string data)
             throw new VolumeMountException(volume.Metadata.Name, "it is being moved or restored; wait for that to end");
         }
 
-        if (!Directory.Exists(path)) Create(volume, path, wasUsed);
+        if (StalenessOf(volume) is { } staleness) throw new VolumeMountException(volume.Metadata.Name, staleness);
+        SecureRoot();
+        if (!Directory.Exists(path)) Create(volume, path, wasUsed || _records.Of(volume) is not null);
+        _records.Save(volume);
 
         // The mark keeps Remove from deleting a copy that has newer data than its source. It is on disk, because a
         // restored cluster has forgotten the use.
@@ -71,13 +110,14 @@ internal sealed class VolumeDirectories(string data)
         // Never replace lost data with an empty directory: a database would start as if it were new.
         if (wasUsed || volume.Status.Reason == PersistentVolume.DirectoryCreated)
         {
-            throw new VolumeMountException(volume.Metadata.Name, $"its directory {path} is lost; copy it back to the "
-                + $"node, or delete persistentvolumeclaim \"{volume.Spec.ClaimRef?.Name}\" and the pod to start with "
-                + "an empty volume. To use its last backup, run: controlplane volume restore "
+            throw new VolumeMountException(volume.Metadata.Name, $"its directory {path} is lost; mount its disk or "
+                + $"copy it back, or delete persistentvolumeclaim \"{volume.Spec.ClaimRef?.Name}\" and the pod to "
+                + "start with an empty volume. To use its last backup, run: controlplane volume restore "
                 + $"-n {volume.Spec.ClaimRef?.Namespace} {volume.Spec.ClaimRef?.Name} --replace");
         }
 
-        Directory.CreateDirectory(path);
+        // Durable before its record, or a power loss would make a new volume look lost.
+        AtomicFile.CreateDirectory(path);
         // World-writable like an emptyDir, since containers may run as any user.
         File.SetUnixFileMode(path, (UnixFileMode)0x1ff);
     }
@@ -98,6 +138,7 @@ internal sealed class VolumeDirectories(string data)
         ProjectQuota.Limit(path, 0);
         RecursiveDelete.Delete(path);
         RecursiveDelete.Delete(UseMarkOf(path));
+        _records.Forget(volume);
     }
 
     private string UseMarkOf(string path) => Path.Combine(Root, $".{Path.GetFileName(path)}.used");

@@ -60,6 +60,12 @@ internal sealed class VolumeManager : IAgentComponent
         _volumes.OnChange(_ => _changes.Writer.TryWrite(true));
     }
 
+    public void Start()
+    {
+        if (_directories is not { } directories) return;
+        _tasks.ForEach("volume-sync", [directories], one => one.Root, one => one.SecureRoot());
+    }
+
     public Task ServeAsync(CancellationToken stopping)
     {
         _tasks.RunCritical("volume-informer", _volumes.RunAsync);
@@ -91,11 +97,8 @@ internal sealed class VolumeManager : IAgentComponent
             {
                 var volume = item.As<PersistentVolume>();
                 handles.Add(volume.Spec.Csi?.VolumeHandle);
-                if (IsToBeRemoved(volume))
-                {
-                    _directories?.Remove(volume);
-                    await SetReasonAsync(item, PersistentVolume.DirectoryRemoved, cancellationToken);
-                }
+                if (volume.LocalNode is not null) _directories?.Record(volume);
+                if (IsToBeRemoved(volume)) await RemoveAsync(item, cancellationToken);
                 else if (_directories is not null && volume is { LocalNode: not null, Status.Reason: null or "" })
                 {
                     // The first pod creates the directory. Recording that lets a later start tell a lost directory from
@@ -137,6 +140,17 @@ internal sealed class VolumeManager : IAgentComponent
         }
     }
 
+    // The cache may lack a later change of the reclaim policy, or a new binding.
+    private async Task RemoveAsync(ResourceObject cached, CancellationToken cancellationToken)
+    {
+        var current = await _client.GetAsync(cached.Key, cancellationToken);
+        var volume = current.As<PersistentVolume>();
+        if (!IsToBeRemoved(volume)) return;
+        _directories?.Record(volume);
+        _directories?.Remove(volume);
+        await SetReasonAsync(current, PersistentVolume.DirectoryRemoved, cancellationToken);
+    }
+
     private Task SetReasonAsync(ResourceObject volume, string reason, CancellationToken cancellationToken)
     {
         var patch = new JsonObject { ["status"] = new JsonObject { ["reason"] = reason } };
@@ -159,10 +173,20 @@ internal sealed class VolumeManager : IAgentComponent
             current.Items.Select(item => item.As<PersistentVolume>().Spec.Csi?.VolumeHandle ?? "")).Order()];
         if (orphans.Count == 0) return;
         foreach (var name in orphans) _orphansReportedAt[name] = _time.GetTimestamp();
-        var message = $"No PersistentVolume uses these directories in {directories.Root}; copy their data into a new "
-            + $"claim's directory, or delete them: {string.Join(", ", orphans)}";
-        _logger.LogWarning("{Message}", message);
-        _journal.RecordNodeWarning("OrphanedVolumes", message);
+        var copies = orphans.FindAll(directories.IsNewestCopy);
+        Warn(copies, "they come from a move or restore, and may be newer than the data that their claims have now; "
+            + "see the FailedMount events of these claims' pods before you delete them");
+        Warn([.. orphans.Except(copies)], "copy their data into a new claim's directory, or delete them");
+
+        void Warn(List<string> names, string advice)
+        {
+            if (names.Count == 0) return;
+            var list = names.Select(name => directories.ClaimOf(name) is { } claim ? $"{name} (claim {claim})" : name);
+            var message = $"No PersistentVolume uses these directories in {directories.Root}; {advice}: "
+                + string.Join(", ", list);
+            _logger.LogWarning("{Message}", message);
+            _journal.RecordNodeWarning("OrphanedVolumes", message);
+        }
     }
 
     // Never delete the data of a bound volume, or of one whose reclaim policy is not Delete.

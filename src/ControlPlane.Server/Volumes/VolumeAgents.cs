@@ -174,7 +174,10 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             }
             catch (WebSocketException)
             {
-                throw new VolumeCopyException($"the agent of node {node} disconnected; start it, and try again");
+                throw new VolumeCopyException($"the agent of node {node} disconnected; start it, and try again")
+                {
+                    DisconnectedNode = node,
+                };
             }
         }
     }

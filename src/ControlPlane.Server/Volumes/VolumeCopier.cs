@@ -47,7 +47,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         await _switch.LockAsync(source, copy);
         await StopPodsAsync(spec.Claim, EvictAsync);
 
-        var (digest, loss) = await FillAsync(copy, archive => agents.ExportAsync(source, archive));
+        var (digest, loss) = await TransferAsync(source, copy);
         if (loss is not null)
         {
             throw new VolumeCopyException($"node {copy.LocalNode} cannot {loss}, so the source was kept; choose a "
@@ -202,6 +202,21 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         // The file is compressed, so its progress is scaled to the size of the data.
         void Report(long readBytes) =>
             operation.Progress = new((long)((double)readBytes / sizeBytes * totalBytes), totalBytes);
+    }
+
+    private async Task<(string Digest, string? Loss)> TransferAsync(PersistentVolume source, PersistentVolume copy)
+    {
+        try
+        {
+            return await FillAsync(copy, archive => agents.ExportAsync(source, archive));
+        }
+        catch (VolumeCopyException failure) when (failure.DisconnectedNode == source.LocalNode)
+        {
+            // A target that stops reading stalls the source's session until that times out too. If the target does
+            // not respond, this throws the error that names it.
+            await agents.ProbeAsync(copy);
+            throw;
+        }
     }
 
     private async Task<(string Digest, string? Loss)> FillAsync(PersistentVolume copy, Func<Stream, Task> write)

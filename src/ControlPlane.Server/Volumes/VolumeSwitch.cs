@@ -98,7 +98,15 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
         var claim = copy.Spec.ClaimRef is { Name: { } claimName } owner
             ? await client.FindAsync<PersistentVolumeClaim>(owner.Namespace, claimName, stop) : null;
         var isCommitted = claim?.Spec.VolumeName == copyName;
-        if (isCommitted && source is not null) await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
+        if (isCommitted && source is not null)
+        {
+            var successor = $"{claim!.Metadata.Uid}/{copy.LocalNode}/{copyName}";
+            var marked = await client.MergePatchAsync(
+                source.ToKey(), AnnotationPatch(LocalVolumeAnnotations.SupersededBy, successor), stop);
+            source = marked.As<PersistentVolume>();
+            await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
+        }
+
         // If the claim is gone, it may have used the copy, which then has the policy that its owner chose.
         if (!isCommitted) await ReleaseAsync(copy, claim is null ? copy.Spec.PersistentVolumeReclaimPolicy : "Delete");
         if (await client.FindAsync<PersistentVolume>(null, copyName, stop) is { Metadata.IsBeingDeleted: false })

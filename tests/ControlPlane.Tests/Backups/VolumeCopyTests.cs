@@ -64,6 +64,9 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
         Assert.Equal(count < 3 ? name : copy.Metadata.Name, kept.Name);
         Assert.Equal(kept.Name, (await Client.GetAsync<PersistentVolumeClaim>("default", name, Stop)).Spec.VolumeName);
         Assert.DoesNotContain(kept.Annotations?.Keys ?? [], key => key.Contains("replace"));
+        var marks = (await Client.FindAsync<PersistentVolume>(null, name, Stop))!.Metadata.Annotations;
+        Assert.Equal(count < 3 ? null : $"{claim.Metadata.Uid}/b/{copy.Metadata.Name}",
+            marks?.GetValueOrDefault(LocalVolumeAnnotations.SupersededBy));
     }
 
     [Theory]

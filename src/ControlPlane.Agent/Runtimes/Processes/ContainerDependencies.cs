@@ -18,6 +18,7 @@ internal sealed class ContainerDependencies(
     ExternalVolumes external)
 {
     private readonly VolumeDirectories _volumes = new(data);
+    private readonly SinglePodVolumes _singlePod = new(data);
 
     public required DeviceAllocator Devices { get; init; }
 
@@ -44,6 +45,7 @@ internal sealed class ContainerDependencies(
         var sources = new Dictionary<SourceName, SourceData?>();
         var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), getsVolumes || Sandbox.IsPossible);
         var mounted = volumes.VolumesOf(container).ToList();
+        var requests = await MountAllAsync(pod, container, volumes, cancellationToken);
         foreach (var source in
             ContainerEnvironment.SourcesOf(container).Union(mounted.SelectMany(ProjectedFiles.SourcesOf)))
         {
@@ -55,7 +57,7 @@ internal sealed class ContainerDependencies(
         var readOnly = new HashSet<string>();
         foreach (var volume in mounted)
         {
-            var request = await RequestOfAsync(pod, container, volume, cancellationToken);
+            var request = requests[volume.Name];
             if (request.IsReadOnly || volume.PersistentVolumeClaim?.ReadOnly == true) readOnly.Add(volume.Name);
             paths[volume.Name] = volume switch
             {
@@ -92,6 +94,34 @@ internal sealed class ContainerDependencies(
             devices.Grant.Variables, Devices.AssignsGpus);
         var mounts = volumes.Bind(container, paths, environment, readOnly);
         return (environment, [.. mounts, .. devices.Mounts], devices.Grant);
+    }
+
+    /// <summary>
+    /// Starts to mount a container's CSI and NFS volumes, all at once, and throws until they are ready. As in the
+    /// kubelet, a pod's first container also waits for those of the others: a mount can create a Secret that it reads.
+    /// </summary>
+    /// <returns>The requests by volume name.</returns>
+    private async Task<Dictionary<string, MountRequest>> MountAllAsync(
+        Pod pod, Container starting, PodVolumes volumes, CancellationToken cancellationToken)
+    {
+        List<Container> containers = [starting];
+        var isFirst = !new PodDirectory(data, pod.Metadata.Uid).HasRun();
+        if (isFirst) containers.AddRange(pod.Spec.InitContainers.Concat(pod.Spec.Containers));
+        var requests = new Dictionary<string, MountRequest>();
+        foreach (var container in containers)
+        {
+            foreach (var volume in volumes.VolumesOf(container).Where(one => !requests.ContainsKey(one.Name)))
+            {
+                var request = requests[volume.Name] = await RequestOfAsync(pod, container, volume, cancellationToken);
+
+                // CsiMounter checks this by the volume's handle.
+                if (request is not { Csi: null, AccessMode: "ReadWriteOncePod" }) continue;
+                _singlePod.Acquire(pod, volume.Name, volume.ClaimNameIn(pod.Metadata.Name)!, external.Pods!.Actors);
+            }
+        }
+
+        external.RequireAll(requests.Values.Where(request => request is not { Csi: null, Nfs: null }));
+        return requests;
     }
 
     private string PrepareHostPath(Pod pod, Container container, string volume, HostPathSource host)

@@ -26,6 +26,7 @@ internal sealed class CsiMounter(
     PodTokens? tokens) : IMounter
 {
     private const string Prefix = "csi.storage.k8s.io/";
+    private const string Infeasible = "NodeResizeInfeasible";
 
     // False in a new agent, which stages again before it publishes: the host may have rebooted.
     private bool _isStaged;
@@ -337,7 +338,10 @@ internal sealed class CsiMounter(
 
         // The resizer updates the volume first. Wait until it has also marked the claim for the node's part.
         if (isBehind && !conditions.Exists(one => one.Text("type") == pending)
-            && claim.Text("status", "allocatedResourceStatuses", "storage") != "NodeResizePending") return;
+            && claim.Text("status", "allocatedResourceStatuses", "storage") is not ("NodeResizePending" or Infeasible))
+        {
+            return;
+        }
 
         // Every node expands a shared volume, also after the first has updated the claim.
         if (isBehind || (Record.SizeBytes > 0 && request.AccessMode == "ReadWriteMany"
@@ -352,8 +356,19 @@ internal sealed class CsiMounter(
                 Access = AccessOf(request, hasGroup: false),
                 Secrets = { await api.SecretAsync(pod, request.Csi!.NodeExpandSecretRef, cancellationToken) },
             };
-            await Driver.CallAsync(
-                "NodeExpandVolume", (node, call) => node.NodeExpandVolumeAsync(expand, call), cancellationToken);
+            try
+            {
+                await Driver.CallAsync(
+                    "NodeExpandVolume", (node, call) => node.NodeExpandVolumeAsync(expand, call), cancellationToken);
+            }
+            catch (CsiException failure) when (
+                isBehind && failure.Code is StatusCode.InvalidArgument or StatusCode.OutOfRange or StatusCode.NotFound)
+            {
+                var infeasible = new JsonObject();
+                infeasible.ObjectOrNew("allocatedResourceStatuses")["storage"] = Infeasible;
+                await api.PatchStatusAsync(key, claim, infeasible, cancellationToken);
+                throw;
+            }
         }
 
         if (isBehind)

@@ -70,6 +70,25 @@ internal sealed class ExternalVolumes(string data, StorageApi api, VolumeContext
         }
     }
 
+    /// <summary>Like <see cref="Require"/>, but starts every mount before it throws.</summary>
+    public void RequireAll(IEnumerable<MountRequest> requests)
+    {
+        Exception? obstacle = null;
+        foreach (var request in requests)
+        {
+            try
+            {
+                Require(request);
+            }
+            catch (Exception failure) when (failure is VolumePendingException or VolumeMountException)
+            {
+                if (obstacle is not VolumeMountException) obstacle = failure;
+            }
+        }
+
+        if (obstacle is not null) throw obstacle;
+    }
+
     /// <summary>Prepares a <c>hostPath</c> through which a driver's mounts may propagate.</summary>
     public void PrepareForPropagation(string hostPath)
     {

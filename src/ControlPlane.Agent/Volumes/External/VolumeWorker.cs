@@ -103,7 +103,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
             if (actor is null ? knowsAllPods : actor.State is { IsOver: true })
             {
                 await TryAsync(consumer.TearDown, actor?.Pod, "FailedUnMount",
-                    () => RemoveAsync(consumer, cancellationToken), cancellationToken);
+                    () => RemoveAsync(consumer, actor?.Pod, cancellationToken), cancellationToken);
             }
             else if (_isDetached && actor is not null && journal.Find(consumer.Publication.Target) is not null)
             {
@@ -210,8 +210,8 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         consumer.IsReady = true;
     }
 
-    // The last consumer stays until the volume is released, which delays the deletion of its pod.
-    private async Task RemoveAsync(Consumer consumer, CancellationToken cancellationToken)
+    // The last pod gets the error of the first attempt to release the volume, but does not wait for the retries.
+    private async Task RemoveAsync(Consumer consumer, Pod? pod, CancellationToken cancellationToken)
     {
         var target = consumer.Publication.Target;
         consumer.IsReady = false;
@@ -223,7 +223,11 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
             journal.Save(journal.Record with { Publications = journal.Record.Publications.Remove(published) });
         }
 
-        if (_consumers.Count == 1) await ReleaseAsync(cancellationToken);
+        if (_consumers.Count == 1)
+        {
+            await TryAsync(_release, pod, "FailedUnMount", () => ReleaseAsync(cancellationToken), cancellationToken);
+        }
+
         _consumers.TryRemove(target, out _);
     }
 

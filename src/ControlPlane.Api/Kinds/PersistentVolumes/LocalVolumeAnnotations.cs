@@ -20,4 +20,9 @@ public static class LocalVolumeAnnotations
 
     /// <summary>On a volume: the copy that its claim may switch to. No pod can start to use it (ADR 144).</summary>
     public const string ReplacedBy = "controlplane.dev/replaced-by";
+
+    /// <summary>
+    /// On a volume whose claim has switched to a copy: <c>CLAIM-UID/NODE/COPY</c>. Its agent records that on disk.
+    /// </summary>
+    internal const string SupersededBy = "controlplane.dev/superseded-by";
 }

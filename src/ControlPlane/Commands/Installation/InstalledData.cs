@@ -12,7 +12,7 @@ internal sealed class InstalledData(string path) : IDisposable
     [
         "pods", "volumes", "images", "pinned", "network-cache", "pod-range", "name-ports", "relays-ports",
         "mount-points.json", "api-port", "servers.json", "usage-history", "kubelet", "kubelet-dir", "kubeconfig",
-        "mounts", "device-resources", "lock", "agent-id",
+        "volume-records", "mounts", "device-resources", "lock", "agent-id",
     ];
 
     private static readonly string[] ServerEntries =

@@ -92,6 +92,38 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     }
 
     [Fact(Explicit = true)]
+    public async Task A_pod_is_removed_while_its_volume_cannot_be_unstaged_and_the_node_retries()
+    {
+        await StartAsync("attachRequired: false");
+        AddPod("p", "data", "sleep 100");
+        await _agent.UntilAsync("p", "Running");
+        _fails = "Unstage";
+        _cluster.Api.DeletePod("p", 1);
+        await _cluster.UntilAsync("po/p", pod => pod is null);
+        await _cluster.UntilEventAsync("NodeUnstageVolume of driver d.test failed");
+        _fails = "none";
+        await UntilCalledAsync("Unstage data");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task An_init_container_can_read_a_Secret_that_the_mount_of_a_later_container_creates()
+    {
+        await StartAsync("attachRequired: false");
+        _cluster.Api.AddPod("p", TestAgent.Sh("true", "Never",
+            main => main["volumeMounts"] = new JsonArray(RuntimeNode.Parse("{name: v, mountPath: /tmp/v}")),
+            pod =>
+            {
+                var volume = RuntimeNode.Parse("{name: v, persistentVolumeClaim: {claimName: data}}");
+                pod["volumes"] = new JsonArray(volume);
+                pod["initContainers"] = new JsonArray(RuntimeNode.Parse(
+                    "{name: init, image: i, command: ['true'], envFrom: [{secretRef: {name: synced}}]}"));
+            }));
+        await UntilCalledAsync("Publish data");
+        _cluster.Create("secrets/synced", "");
+        await _agent.UntilAsync("p", "Succeeded");
+    }
+
+    [Fact(Explicit = true)]
     public async Task Another_host_process_does_not_keep_an_unstaged_disk_busy()
     {
         await StartAsync("attachRequired: false");

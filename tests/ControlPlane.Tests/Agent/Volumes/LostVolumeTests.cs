@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Resources;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
@@ -12,6 +13,8 @@ namespace ControlPlane.Tests.Agent.Volumes;
 
 public sealed class LostVolumeTests
 {
+    private static readonly ResourceKey VolumeKey = new(PersistentVolume.Resource, null, "pvc-1");
+
     [Fact]
     public async Task A_lost_directory_fails_to_mount_until_it_is_copied_back()
     {
@@ -81,6 +84,110 @@ public sealed class LostVolumeTests
         await second.Host.StartAsync(default);
         await UntilAsync(() => File.ReadAllLines(starts).Length == 2, () => second.Dump("db"));
         first.Api.IsUnavailable = false;
+    }
+
+    [Fact]
+    public async Task An_unmounted_disk_is_noticed_even_if_the_cluster_has_forgotten_the_use()
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "only root can mount volumes");
+        await using var agent = new TestAgent();
+        await agent.Host.StartAsync(default);
+        await agent.Host.WhenRegistered;
+        AddVolume(agent.Api);
+        AddPod(agent.Api, "writer", "echo kept >/tmp/data/file");
+        await agent.UntilAsync("writer", "Succeeded");
+        await UntilRecordedAsync(agent.Api);
+
+        var root = Path.Combine(agent.Data, "volumes");
+        Directory.Move(root, $"{root}.disk");
+        agent.Api.Patch(VolumeKey, RuntimeNode.Parse("status: {reason: null}"), "status");
+        AddPod(agent.Api, "reader", "cat /tmp/data/file");
+        await UntilEventAsync(agent.Api, "FailedMount", "is lost; mount its disk");
+        Directory.Move($"{root}.disk/pvc-1", $"{root}/pvc-1");
+        await agent.UntilAsync("reader", "Succeeded");
+        Assert.Equal("kept\n", agent.Log("reader"));
+    }
+
+    [Fact]
+    public async Task The_source_of_a_move_does_not_mount_after_a_cluster_restore_has_undone_the_move()
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "only root can mount volumes");
+        await using var agent = new TestAgent();
+        var record = Path.Combine(agent.Data, "volume-records", "pvc-1.json");
+        Directory.CreateDirectory(Path.Combine(agent.Data, "volumes", "pvc-1"));
+        AddVolume(agent.Api);
+        var uid = agent.Api.Find<PersistentVolumeClaim>("default", "data")!.Metadata.Uid;
+        SetSuccessor($"{uid}/n2/copy-1");
+        await agent.Host.StartAsync(default);
+        await UntilRecordedAsync(agent.Api);
+
+        SetSuccessor("null");
+        AddPod(agent.Api, "db", "true");
+        await UntilEventAsync(agent.Api, "FailedMount", "its newer data is in volumes/copy-1 on node n2");
+        await UntilEventAsync(agent.Api, "FailedMount", $"delete {record}");
+        File.Delete(record);
+        await agent.UntilAsync("db", "Succeeded");
+
+        void SetSuccessor(string value) => agent.Api.Patch(VolumeKey, RuntimeNode.Parse($$"""
+            metadata: {annotations: { {{LocalVolumeAnnotations.SupersededBy}}: {{value}} } }
+            spec: {claimRef: {uid: {{uid}} } }
+            """));
+    }
+
+    [Fact]
+    public async Task A_directory_is_kept_if_its_policy_became_Retain_after_the_cached_deletion()
+    {
+        await using var agent = new TestAgent();
+        var directory = Directory.CreateDirectory(Path.Combine(agent.Data, "volumes", "pvc-1")).FullName;
+        AddVolume(agent.Api);
+        agent.Api.Patch(VolumeKey, RuntimeNode.Parse("spec: {persistentVolumeReclaimPolicy: Delete}"));
+        await agent.Host.StartAsync(default);
+        await UntilRecordedAsync(agent.Api);
+
+        // The watch delivers the deletion only after the change of the policy, and never that change.
+        var retained = new TaskCompletionSource();
+        var never = new TaskCompletionSource().Task;
+        agent.Api.DelayOfChange = change =>
+        {
+            if (change.Object?.Key != VolumeKey) return Task.CompletedTask;
+            return change.Object.As<PersistentVolume>().Spec.PersistentVolumeReclaimPolicy == "Retain"
+                ? never : retained.Task;
+        };
+        agent.Api.Delete(VolumeKey);
+        agent.Api.Patch(VolumeKey, RuntimeNode.Parse("spec: {persistentVolumeReclaimPolicy: Retain}"));
+
+        // Each pass over the volumes ends with the report of orphans.
+        Directory.CreateDirectory(Path.Combine(agent.Data, "volumes", "pvc-2"));
+        retained.SetResult();
+        await UntilEventAsync(agent.Api, "OrphanedVolumes", "pvc-2");
+        Assert.True(Directory.Exists(directory));
+    }
+
+    [Fact]
+    public async Task Only_the_agent_can_enter_the_volumes_of_an_existing_node()
+    {
+        await using var agent = new TestAgent();
+        var root = Directory.CreateDirectory(Path.Combine(agent.Data, "volumes")).FullName;
+        File.SetUnixFileMode(root, (UnixFileMode)0b111_101_101);
+        await agent.Host.StartAsync(default);
+        Assert.Equal((UnixFileMode)0b111_000_000, File.GetUnixFileMode(root));
+    }
+
+    [Fact]
+    public async Task A_second_pod_waits_for_a_ReadWriteOncePod_claim()
+    {
+        Assert.SkipUnless(Sandbox.IsPossible, "only root can mount volumes");
+        await using var agent = new TestAgent();
+        await agent.Host.StartAsync(default);
+        await agent.Host.WhenRegistered;
+        AddVolume(agent.Api);
+        agent.Api.Patch(VolumeKey, RuntimeNode.Parse("spec: {accessModes: [ReadWriteOncePod]}"));
+        AddPod(agent.Api, "first", "exec sleep 1000");
+        await agent.UntilAsync("first", "Running");
+        AddPod(agent.Api, "second", "true");
+        await UntilEventAsync(agent.Api, "FailedMount", "is ReadWriteOncePod, and pod first uses it");
+        agent.Api.DeletePod("first", 1);
+        await agent.UntilAsync("second", "Succeeded");
     }
 
     private static void AddVolume(TestApi api)

@@ -3,6 +3,7 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Views;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Agent.Volumes;
@@ -30,6 +31,30 @@ public sealed class VolumeSafetyTests
         Assert.Equal(["copy-1"], directories.Names());
         directories.Remove(live);
         Assert.Empty(Directory.GetFileSystemEntries(directories.Root));
+    }
+
+    [Fact]
+    public void A_removed_source_still_names_its_successor_but_only_to_its_own_claim()
+    {
+        using var scratch = new Scratch();
+        var directories = new VolumeDirectories(scratch.DirectoryPath);
+        var owner = new ObjectReference { Namespace = "ns", Name = "data", Uid = "u" };
+        var source = new PersistentVolume
+        {
+            Metadata = new() { Name = "copy-1" },
+            Spec = new() { Csi = new("local", "copy-1"), ClaimRef = owner },
+        };
+        directories.Ensure(source, wasUsed: false);
+        Assert.Equal((true, "ns/data"), (directories.IsNewestCopy("copy-1"), directories.ClaimOf("copy-1")));
+        var moved = ImmutableDictionary<string, string>.Empty.Add(LocalVolumeAnnotations.SupersededBy, "u/b/copy-2");
+        directories.Record(source with { Metadata = source.Metadata with { Annotations = moved } });
+        Assert.False(directories.IsNewestCopy("copy-1"));
+        var rebound = source.Spec with { ClaimRef = owner with { Uid = "other" } };
+        Assert.Null(directories.StalenessOf(source with { Spec = rebound }));
+
+        directories.Remove(source);
+        var error = Assert.Throws<VolumeMountException>(() => directories.Ensure(source, wasUsed: false));
+        Assert.Contains("volumes/copy-2 on node b", error.Message);
     }
 
     [Fact]
