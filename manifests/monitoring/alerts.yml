@@ -71,6 +71,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} lacks {{ $value }} image blobs. Run `controlplane doctor`."
 
+  - alert: ControlPlaneRegistryNearQuota
+    expr: max by (quota) (controlplane_registry_quota_used_ratio) > 0.8
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "Images use {{ $value | humanizePercentage }} of the {{ $labels.quota }} quota. Run `controlplane doctor`."
+
   - alert: ControlPlaneBackupStale
     expr: time() - max(controlplane_backup_last_success_timestamp_seconds)
       > 2 * max(controlplane_backup_interval_seconds)

@@ -56,6 +56,9 @@ internal class AdmissionRequest(AdmissionTarget target, Caller caller, StoreView
 
     public bool DryRun { get; init; }
 
+    /// <summary>Whether this is a delete with a grace period of 0, as <c>kubectl delete --force</c> sends.</summary>
+    public virtual bool IsForcedDeletion => false;
+
     /// <summary>Whether the built-in mutations have run once, so that the object is no longer the client's.</summary>
     public bool IsMutated { get; set; }
 

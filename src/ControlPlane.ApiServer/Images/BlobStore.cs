@@ -95,8 +95,25 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
             var used = _usedBytes ??= Recover();
             var problem = FindShortage(used, namespaceUid, bytes);
             if (problem is null) return;
-            throw new DistributionException(
-                413, "DENIED", $"{problem}, or delete images with `controlplane delete imagetag NAME`");
+            throw new DistributionException(413, "DENIED", $"{problem}, or drop old releases with `controlplane app "
+                + "prune --keep N` and unused tags with `controlplane delete imagetag NAME`");
+        }
+    }
+
+    /// <summary>Returns the used share of the <c>total</c> quota, and the highest of any <c>namespace</c>.</summary>
+    public IEnumerable<(string Quota, double Share)> UsedShares()
+    {
+        lock (_quota)
+        {
+            // Recover would create the directory.
+            var used = IsInUse ? _usedBytes ??= Recover() : [];
+            List<(string, double)> shares = [("total", (double)used.Values.Sum() / Math.Max(1, options.QuotaBytes))];
+            if (options.NamespaceQuotaBytes is { } limit)
+            {
+                shares.Add(("namespace", (double)used.Values.DefaultIfEmpty().Max() / Math.Max(1, limit)));
+            }
+
+            return shares;
         }
     }
 

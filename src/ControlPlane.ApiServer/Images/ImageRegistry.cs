@@ -100,8 +100,14 @@ public sealed class ImageRegistry
         ]);
     }
 
-    internal void AddTo(MetricsPage metrics) => metrics.Add("controlplane_registry_missing_blobs",
-        "Blobs of images that this server lacks.", () => Sync.ReportOn(_context.Store.Latest).Missing.Count);
+    internal void AddTo(MetricsPage metrics)
+    {
+        metrics.Add("controlplane_registry_missing_blobs", "Blobs of images that this server lacks.",
+            () => Sync.ReportOn(_context.Store.Latest).Missing.Count);
+        metrics.Add("controlplane_registry_quota_used_ratio",
+            "The used share of the registry's quota, and of the namespace quota in the fullest namespace.", "quota",
+            _blobs.UsedShares);
+    }
 
     /// <summary>Starts to fetch missing blobs, verify the others and collect garbage.</summary>
     internal void Start(TaskSupervisor tasks)
@@ -142,13 +148,15 @@ public sealed class ImageRegistry
 
     private async Task DeleteUntaggedAsync(StoreView view, DateTimeOffset before, CancellationToken cancellationToken)
     {
-        var untagged = _tags.All(view, null).Where(image => image.Spec.Tag is null && image.Spec.UpdateTime < before);
+        var untagged = _tags.All(view, null).Where(image => image.Spec.Tag is null);
         foreach (var images in untagged.GroupBy(image => image.Metadata.Namespace!))
         {
-            var pinned = _tags.PinnedDigests(view, images.Key);
-            foreach (var image in images.Where(image => !pinned.Overlaps(image.Spec.Blobs)))
+            var pinned = PinnedImages.In(view, _context.Kinds.At(view), images.Key);
+            foreach (var image in images)
             {
-                await _tags.DeleteAsync(view, image, cancellationToken);
+                var isUsed = image.Spec.Blobs.Any(pinned.ContainsKey);
+                if (!isUsed && image.Spec.UpdateTime < before) await _tags.DeleteAsync(view, image, cancellationToken);
+                else await _tags.MarkAsync(view, image, isUsed, cancellationToken);
             }
         }
     }

@@ -75,7 +75,13 @@ internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator r
         }
 
         if (images.Count == 0) throw Unknown(repository, reference);
-        foreach (var image in images) await tags.DeleteAsync(view, image, http.RequestAborted);
+
+        // Tags go first, because admission protects an image in use only as the last one, and only if it is untagged.
+        foreach (var image in images.OrderBy(image => image.Spec.Tag is null))
+        {
+            await tags.DeleteAsync(view, image, http.RequestAborted);
+        }
+
         http.Response.StatusCode = StatusCodes.Status202Accepted;
     }
 

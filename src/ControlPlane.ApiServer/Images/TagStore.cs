@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Resources;
@@ -84,25 +85,24 @@ internal sealed class TagStore(PipelineContext context, IResourceClient client)
         }
     }
 
-    /// <summary>Returns the digests that a namespace's objects of any kind mention after an <c>@</c>.</summary>
-    public HashSet<string> PinnedDigests(StoreView view, string @namespace)
+    /// <summary>Sets or removes the annotation that lists an untagged image as in use.</summary>
+    public async Task MarkAsync(StoreView view, ImageTag image, bool isUsed, CancellationToken cancellationToken)
     {
-        const int DigestLength = 71;
-        var pinned = new HashSet<string>();
-        foreach (var resource in context.Kinds.Latest.All
-            .Where(kind => kind is { IsNamespaced: true } and not { Custom: null, Plural: "events" }))
+        var isMarked = image.Metadata.Annotations?.ContainsKey(ImageTag.InUseAnnotation) == true;
+        if (isMarked == isUsed) return;
+        var key = new ResourceKey(ImageTag.Resource, image.Metadata.Namespace, image.Metadata.Name);
+        var document = StoredObjects.ToObject(key.Resource, context.Require(view, key)).ToDocument();
+        var annotations = document.Metadata().ObjectOrNew("annotations");
+        if (isUsed) annotations[ImageTag.InUseAnnotation] = "true";
+        else annotations.Remove(ImageTag.InUseAnnotation);
+        try
         {
-            var prefix = ObjectKeys.Prefix(resource, @namespace);
-            foreach (var record in view.Range(prefix, ObjectKeys.EndOf(prefix)))
-            {
-                for (var rest = record.Value.Span; rest.IndexOf("@sha256:"u8) is >= 0 and var at;)
-                {
-                    rest = rest[(at + 1)..];
-                    pinned.Add(Encoding.ASCII.GetString(rest[..Math.Min(DigestLength, rest.Length)]));
-                }
-            }
+            await client.UpdateAsync(key, null, JsonBytes.Of(document), WriteQuery.Default, cancellationToken);
         }
-
-        return pinned;
+        catch (ApiException race) when (race.IsNotFound || race.IsConflict)
+        {
+            // The next round sees the new state.
+            return;
+        }
     }
 }

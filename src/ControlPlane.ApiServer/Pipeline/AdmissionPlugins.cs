@@ -30,7 +30,7 @@ internal static class AdmissionPlugins
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new OfferAdmission(),
         new AttachmentAdmission(),
-        new ImageTagAdmission(),
+        new ImageTagAdmission(pipeline.Context),
         new RequiredHostsAdmission(pipeline.Context),
         new LocalVolumeAdmission(pipeline.Authorizer),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),

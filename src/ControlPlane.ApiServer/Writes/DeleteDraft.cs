@@ -9,4 +9,6 @@ internal sealed class DeleteDraft(ResourceDescriptor resource, DeleteRequest opt
     : AdmissionRequest(new(resource, null, AdmissionOperation.Delete), options.Caller, view, options.Warnings)
 {
     public DeleteRequest Options => options;
+
+    public override bool IsForcedDeletion => options.GracePeriodSeconds == 0;
 }

@@ -76,7 +76,7 @@ internal sealed record AppReleaser(
 
                 // The renewal has proved that the lock is still ours. Otherwise its new holder does the revert.
                 if (rollout is not null) outcome = await rollout.RevertAsync(stop);
-                await PruneAsync(stop);
+                await PruneAsync(RetainedCount, stop);
                 await held.UnlockAsync(stop);
             }
             catch (ApiException second)
@@ -98,9 +98,20 @@ internal sealed record AppReleaser(
         Out.WriteLine($"Released v{release.Number}");
         await held.ResolveAsync(stop);
         deleted.ForEach(label => Out.WriteLine($"Deleted {label}, whose process is not in the Procfile"));
-        await PruneAsync(stop);
+        await PruneAsync(RetainedCount, stop);
         await held.UnlockAsync(stop);
         return release;
+    }
+
+    /// <summary>Drops all but the newest releases, so that GC can delete their images.</summary>
+    public async Task DropReleasesAsync(int keptCount, CancellationToken stop)
+    {
+        await Store.CurrentAsync(stop);
+        var held = await LockAsync(stop);
+        var dropped = await PruneAsync(keptCount, stop);
+        await held.UnlockAsync(stop);
+        Out.WriteLine(dropped.Count == 0 ? "Nothing to drop"
+            : $"Dropped {string.Join(", ", dropped.Select(release => $"v{release.Number}"))}");
     }
 
     /// <summary>Stores the config for the next release.</summary>
@@ -186,15 +197,16 @@ internal sealed record AppReleaser(
         secret.StartsWith(AppVersion.SnapshotPrefix(Store.Name), StringComparison.Ordinal);
 
     // Deletes old releases, and the ReplicaSets and config of versions that are not a retained release.
-    private async Task PruneAsync(CancellationToken stop)
+    private async Task<List<AppRelease>> PruneAsync(int keptCount, CancellationToken stop)
     {
         var releases = await Store.ReleasesAsync(stop);
-        foreach (var old in releases.SkipLast(RetainedCount))
+        var dropped = releases.SkipLast(keptCount).ToList();
+        foreach (var old in dropped)
         {
             await Store.DeleteAsync(Store.KeyOf(ConfigMap.Resource, old.ObjectName), stop);
         }
 
-        var retained = releases.TakeLast(RetainedCount).Select(release => release.Version).ToList();
+        var retained = releases.TakeLast(keptCount).Select(release => release.Version).ToList();
         var versions = retained.SelectMany(version => version.LongRunning.Select(version.VersionOf)).ToHashSet();
         var used = retained.Select(version => version.ConfigSecret).ToHashSet();
         foreach (var set in await Store.ListAsync(ReplicaSet.Resource, stop))
@@ -210,9 +222,13 @@ internal sealed record AppReleaser(
             else await Store.DeleteAsync(set.Key, stop);
         }
 
-        foreach (var secret in await Store.ListAsync(Secret.Resource, stop))
+        var secrets = (await Store.ListAsync(Secret.Resource, stop)).Select(secret => secret.Name);
+        var obsolete = secrets.Where(name => IsSnapshot(name) && !used.Contains(name)).ToList();
+        foreach (var name in await SecretUsers.WithoutUsedAsync(Store, obsolete, stop))
         {
-            if (IsSnapshot(secret.Name) && !used.Contains(secret.Name)) await Store.DeleteAsync(secret.Key, stop);
+            await Store.DeleteAsync(Store.KeyOf(Secret.Resource, name), stop);
         }
+
+        return dropped;
     }
 }

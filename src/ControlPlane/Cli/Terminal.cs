@@ -29,6 +29,9 @@ internal sealed class Terminal(TextWriter @out,
     /// <summary>Whether <see cref="Out"/> is a file or a pipe.</summary>
     public bool IsOutRedirected { get; init; }
 
+    /// <summary>Whether a user types <see cref="In"/> and reads <see cref="Error"/>, and so can be asked.</summary>
+    public bool CanPrompt { get; init; }
+
     /// <summary>Opens the bytes behind <see cref="Out"/>. Null if it takes only text.</summary>
     public Func<Stream>? OpenOutStream { private get; init; }
 
@@ -55,6 +58,7 @@ internal sealed class Terminal(TextWriter @out,
             Console.IsOutputRedirected ? 120 : Math.Max(40, Console.WindowWidth))
         {
             IsOutRedirected = Console.IsOutputRedirected,
+            CanPrompt = !Console.IsInputRedirected && !Console.IsErrorRedirected,
             // A Windows console would read UTF-8 in its own code page.
             OpenOutStream = isWindows && !Console.IsOutputRedirected ? null : Console.OpenStandardOutput,
         };

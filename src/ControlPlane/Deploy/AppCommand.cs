@@ -28,6 +28,7 @@ internal sealed class AppCommand(Terminal terminal)
         Logs(),
         Run(),
         Promote(),
+        Prune(),
         Destroy(),
     };
 
@@ -124,6 +125,23 @@ internal sealed class AppCommand(Terminal terminal)
         };
         return Define(new("promote", "Release the current image in another namespace.") { to, host },
             (app, parsed, stop) => AppChanges.PromoteAsync(app, parsed.GetValue(to)!, parsed.GetValue(host), stop));
+    }
+
+    private Command Prune()
+    {
+        var keep = new Option<int>("--keep") { Description = "Releases to keep", HelpName = "N", Required = true };
+        var confirmation = new Confirmation(terminal);
+        var command = new Command("prune", "Drop old releases, to free the space of their images.")
+        {
+            keep, confirmation.Option,
+        };
+        return Define(command, async (app, parsed, stop) =>
+        {
+            var count = parsed.GetValue(keep);
+            if (count < 1) throw new UsageException($"--keep: {count} is invalid; the current release needs 1 or more");
+            await confirmation.RequireAsync(parsed, $"all but the last {count} releases of {app.Store.Name}", stop);
+            await (await app.ReleaserAsync(stop)).DropReleasesAsync(count, stop);
+        });
     }
 
     private Command Destroy()

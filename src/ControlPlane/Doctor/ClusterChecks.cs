@@ -85,6 +85,17 @@ internal static class ClusterChecks
                 "start all servers, or push or delete these images");
         }
 
+        var shares = cluster.Servers.Select(server => server.Metrics).OfType<Scrape>()
+            .SelectMany(metrics => metrics.Series("controlplane_registry_quota_used_ratio"));
+        foreach (var (quota, share) in shares.OrderByDescending(one => one.Value).DistinctBy(one => one.Label))
+        {
+            if (share <= 0.8) continue;
+            var (user, flag) = quota == "total"
+                ? ("the registry", "--registry-quota") : ("a namespace", "--registry-namespace-quota");
+            yield return new(DoctorCheck.Images, false, $"{user} uses {share:P0} of its quota for images",
+                $"raise {flag}, or run `controlplane app prune --keep N` and delete unused tags");
+        }
+
         foreach (var member in cluster.Membership.Members.Where(member => member.MissingBlobs > 0))
         {
             var problem = member.BlobProblem;

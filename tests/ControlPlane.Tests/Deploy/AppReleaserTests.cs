@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -96,6 +97,26 @@ public sealed class AppReleaserTests
         await Assert.ThrowsAsync<CommandException>(() => app.Releaser.RollBackAsync(2, Stop));
         await app.Releaser.RollBackAsync(3, Stop);
         Assert.StartsWith("v13 r12.test shop-old=r03 shop-web=r03 env=r03", await app.StateAsync());
+    }
+
+    [Fact]
+    public async Task Pruning_keeps_a_config_Secret_while_another_workload_uses_it()
+    {
+        var app = new App();
+        var secret = (await app.ReleaseAsync("one", "old")).Version.ConfigSecret!;
+        var job = app.Api.Create(CronJob.Resource, JsonNode.Parse($$"""
+            {"metadata": {"name": "monthly", "namespace": "ns"}, "spec": {"schedule": "@monthly", "suspend": true,
+              "jobTemplate": {"spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [
+                {"name": "c", "image": "one", "envFrom": [{"secretRef": {"name": "{{secret}}"} }]}]} } } } } }
+            """)!.AsObject());
+        await app.ReleaseAsync("two", "old");
+        await app.Releaser.DropReleasesAsync(1, Stop);
+        Assert.Equal(2, Assert.Single(await app.Releaser.Store.ReleasesAsync(Stop)).Number);
+        Assert.NotNull(app.Api.Find<Secret>("ns", secret));
+
+        app.Api.Delete(job.Key);
+        await app.Releaser.DropReleasesAsync(1, Stop);
+        Assert.Null(app.Api.Find<Secret>("ns", secret));
     }
 
     private sealed class App

@@ -45,6 +45,8 @@ public sealed class DoctorTests
         "the latest backup of claim a/b failed or is incomplete", false)]
     [InlineData("controlplane_volume_backup_missing{claim=\"a/b\"} 1",
         "claim a/b has no backup schedule, and no backup of the last week", false)]
+    [InlineData("controlplane_registry_quota_used_ratio{quota=\"total\"} 0.85",
+        "the registry uses 85 % of its quota for images", false)]
     public void A_bad_value_is_reported(string sample, string problem, bool isError) =>
         Assert.Equal((problem, isError), Check(sample).Select(found => (found.Problem, found.IsError)).First());
 

@@ -15,6 +15,9 @@ public sealed record ImageTag : IResource<ImageTag>
     /// <summary>The registry's host in image names. It is never resolved: clients connect to a server.</summary>
     public const string RegistryHost = "controlplane.internal";
 
+    /// <summary>Marks an untagged image whose digest an object referred to at the last GC.</summary>
+    internal const string InUseAnnotation = "controlplane.dev/in-use";
+
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "imagetags");
 
     public static JsonTypeInfo<ImageTag> TypeInfo { get; } = KindJson.TypeInfo<ImageTag>(new ImageTagJson());

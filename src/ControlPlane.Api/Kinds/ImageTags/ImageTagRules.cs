@@ -13,9 +13,16 @@ internal sealed class ImageTagRules : KindRules
     [
         Cell.Name(document),
         $"{ImageTag.RegistryHost}/{document.Text("metadata", "namespace")}/{document.Text("spec", "repository")}",
-        Cell.OrNone(document.Text("spec", "tag")),
+        TagOf(document),
         ByteSize.Format(document.Number("spec", "sizeBytes") ?? 0),
         Cell.Since(document, now, "spec", "updateTime"),
         document.Text("spec", "digest"),
     ];
+
+    private static TableCell TagOf(JsonObject document)
+    {
+        var tag = document.Text("spec", "tag");
+        if (tag == "" && document.Text("metadata", "annotations", ImageTag.InUseAnnotation) != "") return "<in use>";
+        return Cell.OrNone(tag);
+    }
 }

@@ -27,18 +27,24 @@ internal static class UninstallCommand
             Description = "The containerd socket of an agent without a unit, if it is not the default.",
             HelpName = "oci:SOCKET",
         };
+        var confirmation = new Confirmation(terminal);
         var command = new CommandWithExamples("uninstall", "Stop this host's server, agent and pods, and remove their "
             + "systemd units, links, firewall rules, mounts and cgroups. Keeps the data.",
             """
             controlplane uninstall
             controlplane uninstall --data .controlplane-agent --delete-data
-            """) { data, delete, runtime };
+            """) { data, delete, runtime, confirmation.Option };
         command.SetAction(async (parsed, stop) =>
         {
             if (parsed.GetValue(data) == "") throw new UsageException("--data is empty; name a directory");
             var (units, paths) = Select([agent, server], parsed.GetValue(data));
             var socket = (parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime) is { } chosen
                 ? AgentFlags.Runtime.Parse(chosen).Socket : null;
+            if (parsed.GetValue(delete))
+            {
+                await confirmation.RequireAsync(parsed, $"all data in {string.Join(" and ", paths)}", stop);
+            }
+
             foreach (var unit in units) await SystemctlAsync(["disable", "--now", Path.GetFileName(unit.UnitPath)]);
             foreach (var path in paths)
             {

@@ -12,6 +12,11 @@ namespace ControlPlane.Commands.Objects;
 /// <summary><c>controlplane delete</c>.</summary>
 internal static class DeleteCommand
 {
+    private static readonly string[] DataKinds =
+    [
+        "namespaces", "persistentvolumeclaims", "persistentvolumes", "customresourcedefinitions.apiextensions.k8s.io",
+    ];
+
     public static Command Create(Terminal terminal)
     {
         var what = new Argument<string[]>("what")
@@ -32,24 +37,21 @@ internal static class DeleteCommand
         };
         var all = new Option<bool>("--all") { Description = "Delete all objects of RESOURCE in the namespace" };
         var cascade = CascadeOption();
-        var grace = new Option<long?>("--grace-period")
-        {
-            Description = "Seconds before containers are killed; 0 kills immediately (default: the pod's setting)",
-            HelpName = "SECONDS",
-        };
+        var grace = GraceOption();
         var wait = new Option<bool>("--wait")
         {
             Description = "Wait until the objects are deleted (default)",
             DefaultValueFactory = _ => true,
         };
         var ignore = new Option<bool>("--ignore-not-found") { Description = "Treat missing objects as deleted" };
+        var confirmation = new Confirmation(terminal);
         var command = new CommandWithExamples("delete", "Delete objects.", """
             controlplane delete job/pi
             controlplane delete pods --selector app=web
             controlplane delete -f pi.yaml --wait=false
             """)
         {
-            what, files, labels, all, cascade, grace, wait, ignore,
+            what, files, labels, all, cascade, grace, wait, ignore, confirmation.Option,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -71,6 +73,7 @@ internal static class DeleteCommand
                 ? await OfFiles(cluster, paths, terminal, cancellationToken)
                 : await OfArguments(
                     cluster, arguments, parsed.GetValue(labels), parsed.GetValue(all), terminal, cancellationToken);
+            if (LossOf(targets) is { } loss) await confirmation.RequireAsync(parsed, loss, cancellationToken);
             var query = new DeleteQuery(
                 Enum.Parse<DeletePropagation>(parsed.GetValue(cascade)!, ignoreCase: true), parsed.GetValue(grace));
             return await RunAsync(
@@ -78,6 +81,20 @@ internal static class DeleteCommand
         });
         return command;
     }
+
+    // Names the targets that hold data, which applying a manifest does not bring back.
+    private static string? LossOf(IReadOnlyList<ResourceKey> targets)
+    {
+        var labels = targets.Where(key => DataKinds.Contains(key.Resource.QualifiedName))
+            .Select(key => ObjectLabel.Of(key.Resource, key.Name)).ToList();
+        return labels.Count == 0 ? null : $"{string.Join(", ", labels)}, and with that possibly stored data";
+    }
+
+    private static Option<long?> GraceOption() => new("--grace-period")
+    {
+        Description = "Seconds before containers are killed; 0 kills immediately (default: the pod's setting)",
+        HelpName = "SECONDS",
+    };
 
     private static Option<string> CascadeOption()
     {

@@ -62,12 +62,13 @@ internal static class VolumeCommand
         {
             Description = "Delete the data of an existing claim, and restart its pods",
         };
+        var confirmation = new Confirmation(terminal);
         var command = new CommandWithExamples("restore", "Create a claim from a backup, or replace its data.", """
             controlplane volume restore scratch --backup before-upgrade
             controlplane volume restore data-db-0 --replace    # after its node was lost
             """)
         {
-            backup, file, latest, size, replace, node,
+            backup, file, latest, size, replace, node, confirmation.Option,
         };
         return WithAction(command, terminal, () => VolumeRestore.Resource, async (spec, cluster, parsed, stop) =>
         {
@@ -96,6 +97,10 @@ internal static class VolumeCommand
                 terminal.Out.WriteLine($"using backup {last.Text("name")} of {last.Text("creationTimestamp")}");
                 spec["backup"] = last.Text("name");
             }
+
+            if (!parsed.GetValue(replace)) return;
+            var loss = $"the current data of claim {cluster.Namespace}/{spec.Text("claim")}";
+            await confirmation.RequireAsync(parsed, loss, stop);
         });
     }
 

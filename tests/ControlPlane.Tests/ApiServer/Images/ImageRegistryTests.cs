@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.ApiServer.Hosting;
@@ -12,6 +13,7 @@ namespace ControlPlane.Tests.ApiServer.Images;
 public sealed class ImageRegistryTests : IAsyncLifetime
 {
     private const string Uploads = "default/web/blobs/uploads/";
+    private const string Tags = "/apis/controlplane.dev/v1/namespaces/default/imagetags";
 
     private static readonly TestImage First = ImageOf("first"), Second = ImageOf("second");
 
@@ -103,8 +105,42 @@ public sealed class ImageRegistryTests : IAsyncLifetime
         await SendAsync(200, _admin, "GET", $"default/web/manifests/{First.Digest}");
         await SendAsync(404, _admin, "GET", $"default/web/manifests/{Second.Digest}");
 
-        await SendAsync(200, _admin, "DELETE", "/apis/controlplane.dev/v1/namespaces/default/imagetags/web.latest");
-        await SendAsync(202, _admin, "DELETE", $"default/web/manifests/{First.Digest}");
+        await SendAsync(200, _admin, "DELETE", $"{Tags}/web.latest");
+        await SendAsync(403, _admin, "DELETE", $"default/web/manifests/{First.Digest}", expected: "pod/n1 refers to");
+        await SendAsync(200, _admin, "GET", Tags, expected: "controlplane.dev/in-use");
+        var forced = await SendAsync(200, _admin, "DELETE", $"{Tags}?gracePeriodSeconds=0");
+        Assert.Contains("can no longer pull it", forced.Headers.NonValidated["Warning"].ToString());
+        await CollectLaterAsync();
+        Assert.Equal(0, FileCount);
+    }
+
+    [Theory]
+    [InlineData("secrets", false)]
+    [InlineData("secrets", true)]
+    [InlineData("configmaps", true)]
+    public async Task GC_keeps_an_image_that_only_a_Secret_or_a_Helm_revision_names(string kind, bool isHelm)
+    {
+        await PushAsync(_admin, "default/web", First.Digest, First);
+        var value = $"image: controlplane.internal/default/web@{First.Digest}";
+        if (isHelm)
+        {
+            var packed = new MemoryStream();
+            using (var gzip = new GZipStream(packed, CompressionLevel.Fastest))
+            {
+                gzip.Write(Encoding.UTF8.GetBytes(value));
+            }
+
+            value = Convert.ToBase64String(packed.ToArray());
+        }
+
+        var path = $"/api/v1/namespaces/default/{kind}";
+        var field = kind == "secrets" ? "stringData" : "data";
+        var body = $"metadata: {{name: r}}, {field}: {{release: '{value}'}}";
+        Assert.Equal(201, await _admin.CodeAsync("POST", path, body));
+        await CollectLaterAsync();
+        await SendAsync(200, _admin, "GET", $"default/web/manifests/{First.Digest}");
+
+        await SendAsync(200, _admin, "DELETE", $"{path}/r");
         await CollectLaterAsync();
         Assert.Equal(0, FileCount);
     }
@@ -135,6 +171,7 @@ public sealed class ImageRegistryTests : IAsyncLifetime
     public async Task Quotas_reject_uploads_until_GC_has_made_room()
     {
         await UploadAsync(201, "default", 80);
+        await SendAsync(200, _admin, "GET", "/metrics", expected: "quota_used_ratio{quota=\"namespace\"} 0.84");
         await UploadAsync(413, "default", 30, "--registry-namespace-quota");
         await UploadAsync(413, "kube-system", 80, "--registry-quota");
         await UploadAsync(201, "kube-system", 30);

@@ -44,6 +44,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",
         "app rollback -a web", "app config set A=b -a web", "app config unset A -a web", "app scale web=1 -a web",
         "app logs -a web", "app run true -a web", "app promote --to other -a web", "app destroy -a web --confirm web",
+        "app prune -a web --keep 1",
         "plugin list", "plugin describe web", "plugin logs web", "plugin rollback web", "plugin remove web",
         "user add u --role view --namespace default", "user list", "user revoke u",
         "feature list", "feature enable ingress", "feature enable 0.3", "feature disable ingress",

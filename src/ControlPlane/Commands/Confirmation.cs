@@ -1,0 +1,25 @@
+using System.CommandLine;
+using ControlPlane.Cli;
+using ControlPlane.Tooling.Messages;
+
+namespace ControlPlane.Commands;
+
+/// <summary>The question that a command asks on a terminal before it destroys data. Scripts are never asked.</summary>
+internal sealed class Confirmation(Terminal terminal)
+{
+    public Option<bool> Option { get; } =
+        new("--yes", "-y") { Description = "Do not ask on a terminal before data is destroyed" };
+
+    /// <param name="loss">What is destroyed, worded to follow "This deletes".</param>
+    /// <exception cref="CommandException">The user did not agree.</exception>
+    public async Task RequireAsync(ParseResult parsed, string loss, CancellationToken stop)
+    {
+        if (!terminal.CanPrompt || parsed.GetValue(Option)) return;
+        terminal.Error.Write($"This deletes {loss}. Continue? [y/N] ");
+
+        // A read of the console ignores cancellation.
+        var answer = await Task.Run(terminal.In.ReadLine, stop).WaitAsync(stop);
+        if (answer?.Trim().ToLowerInvariant() is "y" or "yes") return;
+        throw new CommandException("canceled; nothing was changed. To skip the question, add --yes");
+    }
+}
