@@ -91,6 +91,20 @@ public sealed partial class BackupDrillTests
         Assert.All(peaks[0].Zip(peaks[1]), pair => Assert.InRange(pair.Second, 0, pair.First * 1.1));
     }
 
+    [SlowFact(budgetSeconds: 600)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "volumes")]
+    public async Task A_move_whose_destination_goes_silent_names_that_node()
+    {
+        await StartWithClaimAsync();
+        await RunAsync("kubectl delete pod writer --now; head -c 200M /dev/urandom >$(echo worker-1/volumes/*)/filler");
+        await StartNodeAsync("worker-2");
+        var agent = (await RunAsync($"pgrep -P $(pgrep -P {_nodes["worker-2"].Id}) controlplane")).Trim();
+        var move = await MoveHalfwayAsync("notes");
+        await RunAsync($"kill -STOP {agent}");
+        Assert.Contains("node worker-2", await move.WaitForLineAsync("the agent of node", 4 * Timeout));
+    }
+
     private static string Guide(string heading) => Manual(heading, "docs/guides/volume-backups.md");
 
     private static string Metric(string name) =>
@@ -217,9 +231,9 @@ public sealed partial class BackupDrillTests
             + $"kubectl wait node {name} --for condition=Ready --timeout 1m");
     }
 
-    private async Task<BinaryProcess> MoveHalfwayAsync()
+    private async Task<BinaryProcess> MoveHalfwayAsync(string claim = "data-db-0")
     {
-        var move = Start("controlplane volume move data-db-0 --node worker-2");
+        var move = Start($"controlplane volume move {claim} --node worker-2");
         await RunAsync("until [ -s worker-2/volumes/.copy-*/filler ]; do sleep 0.01; done");
         return move;
     }

@@ -295,7 +295,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
 
     private async Task CollectOwnedObjectsAsync()
     {
-        await using var collector = _servers.StartRealGarbageCollector();
+        await using var collector = _servers.StartRealControllers(["garbage-collector-controller"]);
         foreach (var policy in (string[])["Background", "Foreground", "Orphan"])
         {
             var name = $"{policy.ToLower()}.{_group}";

@@ -76,11 +76,14 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         return (both[0], both[1]);
     }
 
-    /// <summary>Sends each server its own JSON body, for UIDs and resource versions.</summary>
+    /// <summary>Sends each server its own JSON body or merge patch, for UIDs and resource versions.</summary>
     public async Task<(Response Real, Response Ours)> SendEachAsync(
-        HttpMethod method, string path, JsonNode real, JsonNode ours) =>
-        (await SendAsync(_ports[0], method, path, real.ToJsonString(), "application/json"),
-            await SendAsync(_ports[1], method, path, ours.ToJsonString(), "application/json"));
+        HttpMethod method, string path, JsonNode real, JsonNode ours)
+    {
+        var type = method == HttpMethod.Patch ? "application/merge-patch+json" : "application/json";
+        return (await SendAsync(_ports[0], method, path, real.ToJsonString(), type),
+            await SendAsync(_ports[1], method, path, ours.ToJsonString(), type));
+    }
 
     /// <summary>Gets a path of its own from each server, for resource versions.</summary>
     public async Task<(Response Real, Response Ours)> GetEachAsync(string real, string ours) =>
@@ -113,11 +116,11 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         return path;
     }
 
-    /// <summary>Starts kube-controller-manager with only its garbage collector. The caller disposes it.</summary>
-    public BinaryProcess StartRealGarbageCollector() => BinaryProcess.Start(
+    /// <summary>Starts kube-controller-manager with only some controllers. The caller disposes it.</summary>
+    public BinaryProcess StartRealControllers(string[] controllers, params string[] options) => BinaryProcess.Start(
         KubernetesTools.Require("kube-controller-manager"), _scratch.DirectoryPath, null,
-        [$"--kubeconfig={WriteRealKubeConfig()}", "--controllers=garbage-collector-controller", "--secure-port=0",
-            "--leader-elect=false"]);
+        [$"--kubeconfig={WriteRealKubeConfig()}", $"--controllers={string.Join(',', controllers)}", "--secure-port=0",
+            "--leader-elect=false", .. options]);
 
     public async Task CreateAsync(JsonObject document)
     {
