@@ -33,7 +33,9 @@ internal static class SpreadProblems
 
         // With rules of its own, a pod is where its author wants it.
         if (!Spreading.AppliesTo(pod) || pod.Spec.Affinity is not null || IsPinned(workload)) return null;
-        var other = cluster.Nodes.FirstOrDefault(node => HasRoom(cluster, node, newest));
+        var current = cluster.Nodes.FirstOrDefault(node => node.Metadata.Name == newest.NodeName);
+        if (current is null) return null;
+        var other = cluster.Nodes.FirstOrDefault(node => HasRoom(cluster, node, newest, current));
         if (other is null || CureOf(cluster, workload, pod, other) is not { } cure) return null;
         var reason = $"All {workload.Progress.Wanted} replicas run on {newest.NodeName}, so they fail with it. "
             + $"{other.Metadata.Name} has room for one. Spreading needs the feature spread-replicas.";
@@ -49,16 +51,21 @@ internal static class SpreadProblems
         return !string.IsNullOrEmpty(template.Spec.NodeName);
     }
 
-    private static bool HasRoom(ClusterSnapshot cluster, Node node, ClusterItem replica)
+    private static bool HasRoom(ClusterSnapshot cluster, Node node, ClusterItem replica, Node current)
     {
         if (node.Metadata.Name == replica.NodeName || !node.IsReady || node.Spec.Unschedulable) return false;
         var spec = replica.Pod!.Spec;
         var labels = node.Metadata.Labels;
         var isSelected = spec.NodeSelector?.All(wanted => labels?.GetValueOrDefault(wanted.Key) == wanted.Value);
         if (isSelected == false) return false;
-        if (!node.Spec.Taints.All(taint => spec.Tolerations.Any(one => one.Tolerates(taint)))) return false;
+        if (node.Spec.Taints.Any(Repels)) return false;
         var use = cluster.UseOf(node);
         return (use.Allocatable - use.Requested).Covers(replica.Requests);
+
+        // A soft taint that both nodes have does not make the scheduler prefer either.
+        bool Repels(Taint taint) => !spec.Tolerations.Any(one => one.Tolerates(taint))
+            && (taint.Effect != "PreferNoSchedule"
+                || !current.Spec.Taints.Any(own => own.Key == taint.Key && own.Effect == taint.Effect));
     }
 
     // Returns null if the pod's volumes tie it to its node for good.
