@@ -57,7 +57,7 @@ internal static class DoctorCommand
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
                 ClusterSurvey.ReadAsync(cluster.Connection, cancellationToken));
             var replicas = survey.HasLeader
-                ? await ReplicaCheck.RunAsync(cluster.Client, cancellationToken)
+                ? await ReplicaCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken)
                 : [new(DoctorCheck.Replicas, IsError: false, "not checked without a leader", "restore the quorum")];
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Membership.Members.Count}, nodes: {survey.Nodes.Count})",

@@ -2,8 +2,11 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Administration;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
 using ControlPlane.Doctor;
 using ControlPlane.Harness;
+using ControlPlane.Tests.Client.Http;
 
 namespace ControlPlane.Tests.Doctor;
 
@@ -25,6 +28,15 @@ public sealed class DoctorTests
 
     [Fact]
     public void A_healthy_cluster_has_no_finding_even_on_a_slow_link() => Assert.Empty(Check(""));
+
+    [Fact]
+    public async Task Workloads_that_cannot_be_listed_are_a_warning()
+    {
+        using var servers = new FakeServers().Respond("a", HttpStatusCode.InternalServerError, "{}");
+        using var connection = new ApiConnection(ClientConfig.ForToken("https://a", ""), servers);
+        var findings = await ReplicaCheck.RunAsync(new HttpResourceClient(connection), TimeProvider.System, default);
+        Assert.StartsWith("not checked: ", Assert.Single(findings, one => !one.IsError).Problem);
+    }
 
     [Theory]
     [InlineData("controlplane_raft_has_leader 0", "there is no leader, so nothing can be written", true)]
