@@ -331,8 +331,8 @@ public sealed class ApiConnection : IDisposable
 
                     isSearching = isSearching || _failover.TryBegin();
                     if (!isSearching) continue;
-                    FailOver(server);
-                    OnWaiting?.Invoke($"{server.Authority} is not responding, trying {CurrentServer.Authority}");
+                    var next = FailOver(server) ? CurrentServer.Authority : "again with a longer timeout";
+                    OnWaiting?.Invoke($"{server.Authority} is not responding, trying {next}");
                 }
             }
         }

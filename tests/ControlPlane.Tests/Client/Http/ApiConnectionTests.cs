@@ -119,6 +119,15 @@ public sealed class ApiConnectionTests
     }
 
     [Fact]
+    public async Task The_only_server_is_tried_again_after_a_timeout()
+    {
+        _servers.TimeOut("a").Respond("a", HttpStatusCode.OK, "{}");
+        using var connection = Connect("https://a");
+        await connection.FetchAsync(HttpMethod.Get, "/x");
+        Assert.Equal(["a is not responding, trying again with a longer timeout"], _waited);
+    }
+
+    [Fact]
     public async Task The_token_is_sent_and_warnings_are_reported()
     {
         _servers.Respond("a", HttpStatusCode.OK, "{}", warning: "unknown field \\\"spec.x\\\"");
