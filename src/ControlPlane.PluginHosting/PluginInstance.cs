@@ -154,6 +154,8 @@ internal sealed class PluginInstance
             // A broken webhook can reject or delay these writes, and that must not let the token expire.
             await TryAsync("account", async () => account = await PluginGrants.ApplyAsync(
                 _context.Client, _archive.Name, _archive.Current.Declaration!, cancellationToken), LogLevel.Warning);
+
+            // Not the monotonic clock: the token expires by this wall clock, also when it steps.
             var now = _context.Time.GetUtcNow();
             if (account.Metadata.Uid == issuedFor && (now - issuedAt).Duration() < TokenLifetime / 3) continue;
             await TryAsync("token", () =>

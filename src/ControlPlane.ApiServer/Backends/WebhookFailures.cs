@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Resources;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Backends;
 
@@ -17,13 +18,14 @@ internal sealed class WebhookFailures(TimeProvider time)
     // Only a call shows that a webhook has recovered, and some webhooks are rarely called.
     private static readonly TimeSpan Retention = TimeSpan.FromMinutes(10);
 
-    private readonly ConcurrentDictionary<WebhookId, WebhookFailure> _failures = [];
+    private readonly ConcurrentDictionary<WebhookId, (WebhookFailure Series, TimeSpan ExpiresAt)> _failures = [];
 
     public void Record(WebhookId id, string cause)
     {
         var now = time.GetUtcNow();
-        RemoveExpired(now);
-        _failures.AddOrUpdate(id, _ => new(id, cause, now, now), (_, first) => new(id, cause, first.Since, now));
+        RemoveExpired();
+        var since = _failures.TryGetValue(id, out var known) ? known.Series.Since : now;
+        _failures[id] = (new WebhookFailure(id, cause, since, now), time.GetUptime() + Retention);
     }
 
     public void Clear(WebhookId id) => _failures.TryRemove(id, out _);
@@ -31,15 +33,15 @@ internal sealed class WebhookFailures(TimeProvider time)
     /// <summary>Returns the series whose last failure is at most ten minutes old, oldest first.</summary>
     public IEnumerable<WebhookFailure> Recent()
     {
-        RemoveExpired(time.GetUtcNow());
-        return _failures.Values.OrderBy(failure => failure.Since);
+        RemoveExpired();
+        return _failures.Values.Select(known => known.Series).OrderBy(failure => failure.Since);
     }
 
-    private void RemoveExpired(DateTimeOffset now)
+    private void RemoveExpired()
     {
         foreach (var entry in _failures)
         {
-            if (now - entry.Value.Last > Retention) _failures.TryRemove(entry);
+            if (time.GetUptime() > entry.Value.ExpiresAt) _failures.TryRemove(entry);
         }
     }
 }

@@ -122,6 +122,7 @@ public sealed class ImageRegistry
                 if (isMaintenanceDue) maintained = time.GetTimestamp();
                 if (isMaintenanceDue || Sync.IsFetchDue) await Sync.FetchAllAsync(stopping);
                 if (!isMaintenanceDue || !_blobs.IsInUse) return;
+                ExpireUploads(UploadIdleMax);
                 await CollectAsync(time.GetUtcNow(), stopping);
                 await Sync.ScrubAsync(time.GetUtcNow(), stopping);
             }
@@ -132,9 +133,10 @@ public sealed class ImageRegistry
         });
     }
 
+    internal void ExpireUploads(TimeSpan idleMax) => _uploads.Expire(idleMax);
+
     internal async Task CollectAsync(DateTimeOffset now, CancellationToken cancellationToken)
     {
-        _uploads.Expire(now - UploadIdleMax);
         var store = _context.Store;
         if (store.Leadership.IsLeader)
         {

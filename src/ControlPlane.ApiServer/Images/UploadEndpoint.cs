@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -18,7 +19,7 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
     private readonly ConcurrentDictionary<string, Task> _busy = new();
 
     // A request removes its upload from here while it runs, which makes it the only owner.
-    private readonly ConcurrentDictionary<string, (BlobWriter Writer, DateTimeOffset Since)> _idle = new();
+    private readonly ConcurrentDictionary<string, (BlobWriter Writer, TimeSpan Since)> _idle = new();
 
     public Task StartAsync(HttpContext http, ImageRepository repository)
     {
@@ -61,8 +62,9 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
         }
     }
 
-    public void Expire(DateTimeOffset idleSince)
+    public void Expire(TimeSpan idleMax)
     {
+        var idleSince = time.GetUptime() - idleMax;
         foreach (var upload in _idle)
         {
             if (upload.Value.Since <= idleSince && _idle.TryRemove(upload)) upload.Value.Writer.Dispose();
@@ -110,7 +112,7 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
             // The client of an interrupted POST does not know the upload's ID.
             if (isOpen || (writer.IsInterrupted && request.Method is "PATCH" or "PUT"))
             {
-                _idle[$"{repository.NamespaceUid}/{id}"] = (writer, time.GetUtcNow());
+                _idle[$"{repository.NamespaceUid}/{id}"] = (writer, time.GetUptime());
             }
             else writer.Dispose();
         }

@@ -5,6 +5,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Client;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Acme;
 
@@ -118,11 +119,11 @@ internal sealed class OrderAttempt(
     // The CA sets the interval, so this is no case for Poll.
     private async Task<AcmeResponse> PollAsync(AcmeClient ca, string url, AcmeResponse last)
     {
-        var deadline = Now + PollTimeout;
+        var deadline = context.Time.GetUptime() + PollTimeout;
         for (var delay = TimeSpan.FromMilliseconds(500); last.Status is "pending" or "processing"; delay *= 1.5)
         {
             var wait = last.RetryAt - Now is { } asked && asked > delay ? asked : delay;
-            if (wait > deadline - Now)
+            if (wait > deadline - context.Time.GetUptime())
             {
                 throw new AcmeException("the CA is still processing") { IsTransient = true, RetryAt = last.RetryAt };
             }

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
@@ -28,6 +29,7 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
     private JsonObject _status = [];
     private bool _isRecorded;
     private DateTimeOffset? _failedAt;
+    private TimeSpan _retryAt;
 
     // What follows from one version of the setup.
     private string? _version;
@@ -134,6 +136,7 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
             // Whatever the storage throws must not stop the server.
             stop.ThrowIfCancellationRequested();
             _failedAt = time.GetUtcNow();
+            _retryAt = time.GetUptime() + RetryInterval;
             return $"cannot write a backup to {settings.Location}: {failure.Message}";
         }
     }
@@ -154,7 +157,7 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
 
     // A last time in the future comes from a wrong clock, and must not suspend backups.
     private bool IsDue(BackupSettings settings, DateTimeOffset now) => _failedAt is { } failed
-        ? (now - failed).Duration() >= RetryInterval || now >= settings.NextAfter(failed)
+        ? time.GetUptime() >= _retryAt || now >= settings.NextAfter(failed)
         : _status.Text("lastTarget") != _target || !_status.TryGetTime(out var last, "lastSuccessTime")
             || last > now + RetryInterval || now >= settings.NextAfter(last);
 

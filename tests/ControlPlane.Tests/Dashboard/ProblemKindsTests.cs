@@ -9,9 +9,9 @@ using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.PluginHosting;
 using ControlPlane.Tests.ApiServer.Writes;
+using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Dashboard;
 
@@ -104,7 +104,7 @@ public sealed class ProblemKindsTests
     [Fact]
     public void Webhook_failures_date_from_the_first_one_and_end_with_a_success_or_after_ten_minutes()
     {
-        var time = new FakeTimeProvider();
+        var time = new SteppingClock();
         var failures = new WebhookFailures(time);
         var start = time.GetUtcNow();
         var one = new WebhookId(default, "1", "one");
@@ -114,6 +114,7 @@ public sealed class ProblemKindsTests
         failures.Record(one, "second");
         failures.Record(other, "third");
         failures.Clear(other);
+        time.Step(TimeSpan.FromHours(1));
         time.Advance(TimeSpan.FromMinutes(9));
         Assert.Equal([("second", start)], failures.Recent().Select(failure => (failure.Cause, failure.Since)));
         time.Advance(TimeSpan.FromMinutes(2));
@@ -222,11 +223,14 @@ public sealed class ProblemKindsTests
     [InlineData("spec: {}", "3", "", null)]
     [InlineData("spec: {unschedulable: true}", "1", "", null)]
     [InlineData("spec: {taints: [{key: gpu, effect: NoSchedule}]}", "1", "", null)]
+    [InlineData("spec: {taints: [{key: gpu, effect: PreferNoSchedule}]}", "1", "", null)]
+    [InlineData("spec: {taints: [{key: spot, effect: PreferNoSchedule}]}", "1", "",
+        "kubectl -n ns rollout restart statefulset/web")]
     public void Replicas_on_one_node_are_a_problem_if_another_could_take_one(
         string other, string cpu, string more, string? cure)
     {
         const string Status = "status: {allocatable: {cpu: '2'}, conditions: [{type: Ready, status: 'True'}]}";
-        Add("Node", "n", Status);
+        Add("Node", "n", $"spec: {{taints: [{{key: spot, effect: PreferNoSchedule}}]}}, {Status}");
         Add("Node", "other", $"{other}, {Status}");
         Add("StorageClass", "local", "provisioner: controlplane.dev/local");
         Add("PersistentVolumeClaim", "ns/data-web-0", "spec: {storageClassName: local}, status: {phase: Bound}");

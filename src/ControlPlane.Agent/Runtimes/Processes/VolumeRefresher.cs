@@ -23,11 +23,15 @@ internal sealed class VolumeRefresher(
     // Limits polling to five requests per second on average, however many objects the pods mount.
     private static readonly TimeSpan IntervalPerRead = TimeSpan.FromMilliseconds(200);
 
+    // The schedule of tokens is by the wall clock. Discarding it bounds the delay that a backward step causes.
+    private static readonly TimeSpan ScheduleAgeMax = TimeSpan.FromMinutes(1);
+
     // The errors of the previous round, so that each is recorded as an event only once.
     private HashSet<(string Pod, string Message)> _reported = [];
 
     // When each default token volume next changes. Nearly every pod has one, so it is not compared until then.
     private Dictionary<string, DateTimeOffset> _refreshAt = [];
+    private long _scheduledAt;
     private ClusterTrust? _trust;
 
     public void Start() => tasks.Run("volume-refresh", RunAsync);
@@ -51,8 +55,9 @@ internal sealed class VolumeRefresher(
         var schedule = _refreshAt;
         _refreshAt = [];
         var trust = reader.Tokens?.Trust;
-        if (!ReferenceEquals(trust, _trust))
+        if (!ReferenceEquals(trust, _trust) || time.GetElapsedTime(_scheduledAt) >= ScheduleAgeMax)
         {
+            _scheduledAt = time.GetTimestamp();
             _trust = trust;
             schedule = [];
         }

@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
+using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Volumes;
@@ -51,6 +52,21 @@ public sealed class TokenVolumeTests : IDisposable
         Assert.Equal("token-1", await TokenAsync());
         _time.Advance(TimeSpan.FromSeconds(1));
         Assert.Equal("token-2", await TokenAsync());
+    }
+
+    [Theory]
+    [InlineData(-3600, 800)]
+    [InlineData(3600, 0)]
+    public async Task A_step_of_the_clock_does_not_delay_a_renewal(int stepSeconds, int laterSeconds)
+    {
+        var time = new SteppingClock();
+        using var connection = new ApiConnection(ClientConfig.ForToken("server.test", "agent"), _server);
+        var tokens = new PodTokens(connection, _ => _scratch["cache"], _ => false, new NullPodEventRecorder(), time);
+        var projection = Projected.Projected!.Sources[0].ServiceAccountToken!;
+        Assert.Equal("token-1", (await tokens.GetAsync(_pod, projection, default)).Value);
+        time.Step(TimeSpan.FromSeconds(stepSeconds));
+        time.Advance(TimeSpan.FromSeconds(laterSeconds));
+        Assert.Equal("token-2", (await tokens.GetAsync(_pod, projection, default)).Value);
     }
 
     [Fact]

@@ -97,7 +97,8 @@ public sealed class ImageRegistryTests : IAsyncLifetime
         await PushAsync(_admin, "default/web", "latest", ImageOf("third"));
         await CreatePodAsync("n1", $"default/web@{First.Digest}");
         await SendAsync(202, _admin, "POST", Uploads);
-        await _host.Images!.CollectAsync(DateTimeOffset.UtcNow, Stop);
+        _host.Images!.ExpireUploads(TimeSpan.FromHours(1));
+        await _host.Images.CollectAsync(DateTimeOffset.UtcNow, Stop);
         Assert.Equal(10, FileCount);
 
         await CollectLaterAsync();
@@ -259,8 +260,11 @@ public sealed class ImageRegistryTests : IAsyncLifetime
 
     private static TestImage ImageOf(string text) => TestImage.Of([], [TestImage.Layer(TestImage.Text("a", text))]);
 
-    private Task CollectLaterAsync() =>
-        _host.Images!.CollectAsync(DateTimeOffset.UtcNow + (2 * ImageRegistry.GracePeriod), Stop);
+    private Task CollectLaterAsync()
+    {
+        _host.Images!.ExpireUploads(TimeSpan.Zero);
+        return _host.Images.CollectAsync(DateTimeOffset.UtcNow + (2 * ImageRegistry.GracePeriod), Stop);
+    }
 
     private async Task BindJoeAsync(string role) => Assert.Equal(201, await _admin.CodeAsync(
         "POST", RbacSetup.PathOf("RoleBinding", "default"), $"metadata: {{name: {role}}}, "
