@@ -18,7 +18,6 @@ public sealed class OnEtcdTests
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, group.KubeConfig(survivor), scratch);
         group.StartAgent(leader, "--simulated-nodes", "2", "--simulated-run-seconds", "1");
         await group.Agent!.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(30));
-        await using var watch = kubectl.Start("get", "jobs", "-w", "-o", "name");
 
         await kubectl.OkWithInputAsync(Job("first"), "apply", "-f", "-");
         await kubectl.OkAsync("wait", "--for=condition=complete", "job/first", "--timeout=60s");
@@ -28,12 +27,15 @@ public sealed class OnEtcdTests
         await Eventually.BecomesAsync(() => kubectl.RunAsync(["apply", "-f", "-"], Job("second")),
             applied => applied.ExitCode == 0, TimeSpan.FromSeconds(30));
 
+        // Not earlier, because a long outage of etcd ends watches.
+        await using var watch = kubectl.Start("get", "jobs", "-w", "-o", "name");
+        await watch.WaitForLineAsync("job.batch/second", TimeSpan.FromSeconds(30));
         await group.KillAsync(leader);
         await kubectl.OkWithInputAsync(Job("third"), "apply", "-f", "-");
         await kubectl.OkAsync("wait", "--for=condition=complete", "job/second", "job/third", "--timeout=60s");
 
         Assert.Equal(survivor, await group.LeaderAsync(TimeSpan.FromSeconds(30)));
-        await watch.WaitForLineAsync("job.batch/third", TimeSpan.FromSeconds(30)); // The same watch throughout.
+        await watch.WaitForLineAsync("job.batch/third", TimeSpan.FromSeconds(30)); // It outlasted the leader.
     }
 
     private static string Job(string name) =>

@@ -54,6 +54,12 @@ internal sealed class ServerSettings : Settings
     /// <summary>The external etcd cluster, or null to use the embedded store.</summary>
     public EtcdSettings? Etcd { get; }
 
+    /// <summary>
+    /// The store's election timeout. That of an external etcd is unknown: this is twice its default, because the client
+    /// must also reconnect.
+    /// </summary>
+    public TimeSpan ElectionTimeout => Etcd is null ? Get(ServerFlags.ElectionTimeout) : TimeSpan.FromSeconds(2);
+
     public OidcOptions? Oidc { get; }
 
     /// <summary>The flags of cluster backups, or null. See <see cref="BackupConfiguration"/>.</summary>

@@ -270,7 +270,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 Oidc = settings.Oidc,
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
-                ElectionTimeout = settings.Get(ServerFlags.ElectionTimeout),
+                ElectionTimeout = settings.ElectionTimeout,
                 Ranges = settings.Ranges,
                 OnHeartbeat = heartbeats.OnHeartbeat,
                 AllowedOrigins = settings.Find(ServerFlags.AllowedOrigins) ?? [],
