@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schedules;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Storage;
@@ -18,10 +19,9 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
 {
     public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
     {
-        ("controlplane.dev", "volumerestores") or ("", "persistentvolumes") => target.CreatesObject,
-        ("", "persistentvolumeclaims") or ("apps", "statefulsets") =>
-            target.CreatesObject || target is { Operation: AdmissionOperation.Update, Subresource: null },
-        _ => false,
+        ("controlplane.dev", "volumerestores") or ("", "persistentvolumes" or "pods") => target.CreatesObject,
+        _ => (target.Resource == PersistentVolumeClaim.Resource || WorkloadTemplates.ExistIn(target.Resource))
+            && (target.CreatesObject || target is { Operation: AdmissionOperation.Update, Subresource: null }),
     };
 
     public override void Mutate(AdmissionRequest request)
@@ -36,7 +36,6 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
     public override void Validate(AdmissionRequest request)
     {
         if (request.Resource.Plural == "volumerestores") AuthorizeRestore(request, request.Object.Object("spec"));
-        if (request.Resource.Plural is not ("persistentvolumeclaims" or "statefulsets")) return;
         foreach (var schedule in SchedulesOf(request, request.Object).Except(SchedulesOf(request, request.OldObject)))
         {
             // The leader creates the backups with its own permissions, and they displace older ones.
@@ -69,13 +68,20 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
         request.Include(Replacement.Touching(copy));
     }
 
-    // Those of a claim, or of a StatefulSet's templates.
-    private static IEnumerable<string> SchedulesOf(AdmissionRequest request, JsonObject? document)
+    private static IEnumerable<string> SchedulesOf(AdmissionRequest request, JsonObject? document) =>
+        ClaimsOf(request.Resource, document).Select(claim => AnnotationOf(claim, LocalVolumeAnnotations.BackupSchedule))
+            .Where(schedule => schedule != "");
+
+    // The object itself, or the templates from which controllers create claims with their own permissions.
+    private static IEnumerable<JsonObject?> ClaimsOf(ResourceDescriptor resource, JsonObject? document)
     {
         if (document is null) return [];
-        var claims = request.Resource.Group == "apps" ? document.Items("spec", "volumeClaimTemplates") : [document];
-        return claims.Select(claim => AnnotationOf(claim, LocalVolumeAnnotations.BackupSchedule))
-            .Where(schedule => schedule != "");
+        if (resource == PersistentVolumeClaim.Resource) return [document];
+        var pods = resource == Pod.Resource
+            ? [document] : WorkloadTemplates.Of(document, resource).Select(template => template.Pod);
+        return pods.SelectMany(pod => pod.Items("spec", "volumes"))
+            .Select(volume => volume.Object("ephemeral", "volumeClaimTemplate"))
+            .Concat(document.Items("spec", "volumeClaimTemplates"));
     }
 
     private static string AnnotationOf(JsonObject? document, string key) =>

@@ -99,9 +99,11 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Theory]
-    [InlineData("persistentvolumeclaims")]
-    [InlineData("statefulsets")]
-    public async Task A_schedule_needs_the_right_to_create_backups(string plural)
+    [InlineData("api", "persistentvolumeclaims")]
+    [InlineData("api", "pods")]
+    [InlineData("apis/apps", "statefulsets")]
+    [InlineData("apis/batch", "jobs")]
+    public async Task A_schedule_needs_the_right_to_create_backups(string group, string plural)
     {
         const string Claim = """
             {"metadata": {"name": "guarded", "annotations": {"controlplane.dev/backup-schedule": "@daily"} },
@@ -112,14 +114,26 @@ public sealed class VolumeCopyTests(ServerFixture server) : IClassFixture<Server
              "template": {"metadata": {"labels": {"a": "b"} }, "spec": {"containers": [{"name": "c", "image": "i"}]} },
              "volumeClaimTemplates": [{{Claim}}]} }
             """;
-        var isSet = plural == "statefulsets";
+        const string Ephemeral = """
+            "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}],
+             "volumes": [{"name": "v", "ephemeral": {"volumeClaimTemplate": {
+              "metadata": {"annotations": {"controlplane.dev/backup-schedule": "@daily"} },
+              "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"} } } } } }]}
+            """;
+        var body = plural switch
+        {
+            "pods" => $$"""{"metadata": {"name": "guarded"}, {{Ephemeral}} }""",
+            "jobs" => $$"""{"metadata": {"name": "guarded"}, "spec": {"template": { {{Ephemeral}} } } }""",
+            "statefulsets" => Set,
+            _ => Claim,
+        };
         await PostAsync(server.Admin, "/api/v1/namespaces", $$"""{"metadata": {"name": "{{plural}}"} }""");
-        var path = $"/{(isSet ? "apis/apps" : "api")}/v1/namespaces/{plural}/{plural}";
+        var path = $"/{group}/v1/namespaces/{plural}/{plural}";
         using var joe = server.Client(ServerFixture.NobodyToken);
         await GrantAsync(plural);
-        Assert.Matches("cannot create resource .*volumebackups", await PostAsync(joe, path, isSet ? Set : Claim));
+        Assert.Matches("cannot create resource .*volumebackups", await PostAsync(joe, path, body));
         await GrantAsync("volumebackups");
-        Assert.Contains("creationTimestamp", await PostAsync(joe, path, isSet ? Set : Claim));
+        Assert.Contains("creationTimestamp", await PostAsync(joe, path, body));
 
         async Task GrantAsync(string resource)
         {
