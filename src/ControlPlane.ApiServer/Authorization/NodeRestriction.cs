@@ -84,6 +84,7 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
                 // Every agent needs the cluster's address ranges and feature switches.
                 break;
             case "secrets" or "configmaps" or "persistentvolumeclaims":
+                RejectBackupSetup(key);
                 if (pod.Length == 0)
                 {
                     throw ApiErrors.Forbidden(
@@ -121,6 +122,14 @@ internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidat
         {
             throw ApiErrors.Forbidden(resource, name, $"this agent's certificate is for node {scope}");
         }
+    }
+
+    // Even for a pod that refers to it, since a node could then read the backups of every volume.
+    private static void RejectBackupSetup(ResourceKey key)
+    {
+        if (key is not { Resource.Plural: "secrets", Namespace: "kube-system", Name: "controlplane-backup" }) return;
+        throw ApiErrors.Forbidden(key.Resource, key.Name,
+            "it holds the keys of backups, which only servers use; give the pod a Secret of its own");
     }
 
     private bool Uses(JsonObject pod, ResourceKey key) =>

@@ -143,6 +143,23 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
     }
 
     [Theory]
+    [InlineData("controlplane-backup", 403)]
+    [InlineData("controlplane-backup-tool", 200)]
+    public async Task An_agent_never_gets_the_keys_of_backups_even_for_a_pod(string name, int code)
+    {
+        const string Secrets = "/api/v1/namespaces/kube-system/secrets";
+        var uses = $$""","envFrom":[{"secretRef":{"name":"{{name}}"} }]""";
+        Assert.Equal(201, (await server.SendAsync("POST", Secrets, $$"""{"metadata":{"name":"{{name}}"} }""")).Code);
+        await CreatePodAsync("kube-system", name, "n1", uses);
+        using var agent = server.Client(ServerFixture.NodeToken);
+
+        foreach (var query in (string[])[$"/{name}?", $"?fieldSelector=metadata.name={name}&"])
+        {
+            Assert.Equal(code, (await ServerFixture.SendAsync(agent, "GET", $"{Secrets}{query}pod={name}")).Code);
+        }
+    }
+
+    [Theory]
     [InlineData("n1", 201)]
     [InlineData("n2", 403)]
     public async Task An_agent_registers_its_own_node_and_lease(string name, int code)
