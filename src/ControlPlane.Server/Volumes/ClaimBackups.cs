@@ -97,10 +97,20 @@ internal sealed class ClaimBackups(
         }
     }
 
-    /// <summary>Returns the newest file of this cluster, or of one that it was restored from.</summary>
+    /// <summary>
+    /// Returns the newest file of this cluster, or of one that it was restored from, and a warning if another owner has
+    /// a newer one. That owner may be a copy, but also an earlier restore that served the users for some time.
+    /// </summary>
     /// <exception cref="VolumeCopyException">There is none.</exception>
-    public async Task<string> LatestAsync() => NewestOf((await ListAsync()).Files)
-        ?? throw new VolumeCopyException($"{prefix} has no backup of this cluster; name a file with --file");
+    public async Task<(string File, string? Warning)> LatestAsync()
+    {
+        var (files, _) = await ListAsync();
+        var latest = NewestOf(files)
+            ?? throw new VolumeCopyException($"{prefix} has no backup of this cluster; name a file with --file");
+        var newest = files.MaxBy(file => file.Time)!;
+        return (latest, owner.Inherits(newest) ? null
+            : $"another copy of this cluster wrote a newer backup; to use it, restore --file {prefix}{newest.Text}");
+    }
 
     /// <summary>Returns a warning if the newest file has no VolumeBackup, as after a cluster restore.</summary>
     /// <exception cref="VolumeCopyException">The file is missing.</exception>

@@ -138,7 +138,13 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (spec.File is [_, ..] path)
         {
             var directory = new ClaimBackups(settings, owner, $"{Path.GetDirectoryName(path)}/", _stop);
-            if (Path.GetFileName(path) == ClaimBackups.Latest) path = await directory.LatestAsync();
+            if (Path.GetFileName(path) == ClaimBackups.Latest)
+            {
+                var latest = await directory.LatestAsync();
+                path = latest.File;
+                _warnings.Add(latest.Warning);
+            }
+
             _warnings.Add(await directory.WarningIfIncompleteAsync(path));
             return new() { File = path };
         }

@@ -71,7 +71,17 @@ public sealed class VolumeOperationTests : IDisposable
         _api.Delete(new(VolumeBackup.Resource, "ns", "a3"));
         Assert.EndsWith($"--file {files["a3"]}", await stored.CheckAsync(_api, Team, files["a2"]));
         await FailsAsync(stored.CheckAsync(_api, Team, files["a1"]), $"--file {files["a3"]}");
-        Assert.Equal(files["a3"], await stored.LatestAsync());
+    }
+
+    [Fact]
+    public async Task The_latest_backup_is_an_inherited_one_and_a_newer_one_of_another_owner_is_named()
+    {
+        var (stored, files) = await StoreBackupsAsync(7, "a1~ a2 a3^ a4~");
+        var (file, warning) = await stored.LatestAsync();
+        Assert.Equal(files["a3"], file);
+        Assert.EndsWith($"--file {files["a4"]}", warning);
+        File.Delete(_scratch[files["a4"]]);
+        Assert.Equal((files["a3"], null), await stored.LatestAsync());
     }
 
     [Fact]
