@@ -1,5 +1,5 @@
 using ControlPlane.Harness;
-using ControlPlane.Nemesis.Disks;
+using ControlPlane.Harness.Disks;
 using ControlPlane.Nemesis.Network;
 using ControlPlane.Nemesis.Targets;
 

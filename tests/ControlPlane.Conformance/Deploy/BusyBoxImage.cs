@@ -6,13 +6,15 @@ namespace ControlPlane.Conformance.Deploy;
 /// <summary>Builds a stand-in for Docker Hub's <c>busybox</c> from this host's binary.</summary>
 internal static class BusyBoxImage
 {
-    public static TestImage Build()
+    /// <param name="programs">Further programs of this host to include.</param>
+    public static TestImage Build(params string[] programs)
     {
         var binary = TestImage.FindBinary("busybox");
         Assert.SkipWhen(binary is null, "busybox is not installed");
         var links = ((string[])["sh", "cat", "sleep", "mkdir", "tar"])
             .Select(name => TestImage.Link(TarEntryType.SymbolicLink, $"bin/{name}", binary));
-        return TestImage.Of([], [TestImage.Binaries("busybox"), TestImage.Layer([.. links])], TestImage.Gzip);
+        var binaries = TestImage.Binaries(["busybox", .. programs]);
+        return TestImage.Of([], [binaries, TestImage.Layer([.. links])], TestImage.Gzip);
     }
 
     /// <summary>Writes an image in the format of <c>docker save</c>.</summary>

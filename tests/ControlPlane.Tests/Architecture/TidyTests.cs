@@ -28,10 +28,10 @@ public sealed partial class TidyTests
     [Fact]
     public void Tests_wait_for_states_and_never_for_durations()
     {
-        // The first polls for a state. The nemesis injects faults of a given duration.
+        // The first polls for a state. The nemesis and the visitors' drill have faults of a given duration.
         string[] exempt =
         [
-            "tests/ControlPlane.Harness/Eventually.cs",
+            "tests/ControlPlane.Harness/Eventually.cs", "tests/ControlPlane.Conformance/Visitors/Visits.cs",
             "tests/ControlPlane.Nemesis/", "tests/ControlPlane.Tests/Architecture/TidyTests.cs",
         ];
         var waits = Lines(".cs")

@@ -1,6 +1,6 @@
 using System.IO.MemoryMappedFiles;
 
-namespace ControlPlane.Nemesis.Disks;
+namespace ControlPlane.Harness.Disks;
 
 /// <summary>
 /// Controls one member's disk and clock faults through the shared memory page that <c>faults.c</c> reads.

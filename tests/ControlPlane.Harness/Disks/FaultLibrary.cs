@@ -1,6 +1,4 @@
-using ControlPlane.Harness;
-
-namespace ControlPlane.Nemesis.Disks;
+namespace ControlPlane.Harness.Disks;
 
 /// <summary>Compiles <c>faults.c</c> if a C compiler is available.</summary>
 internal static class FaultLibrary

@@ -1,0 +1,164 @@
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Disks;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Conformance.Visitors;
+
+/// <summary>A host with a server and an agent, and its own namespaces, cgroup and disk. See <c>host.sh</c>.</summary>
+internal sealed class VisitedHost : IAsyncDisposable
+{
+    private const int NetworkNamespace = 0x40000000;
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
+
+    private readonly int _number;
+    private readonly string _switch;
+    private readonly string _directory;
+    private readonly FaultPage _faults;
+    private BinaryProcess? _init;
+    private string _earlierOutput = "";
+
+    /// <param name="switch">The bridge to plug it into.</param>
+    /// <param name="directory">Where it keeps its disk. The parent has <c>faults.so</c>.</param>
+    public VisitedHost(int number, string address, string @switch, string directory)
+    {
+        _number = number;
+        _switch = @switch;
+        _directory = Directory.CreateDirectory(directory).FullName;
+        _faults = new(Path.Combine(directory, "faults"));
+        Address = address;
+        Limits = new($"{@switch}-{number}");
+    }
+
+    /// <summary>The name of both its server and its node.</summary>
+    public string Name => $"host-{_number}";
+
+    public string Address { get; }
+
+    public HostLimits Limits { get; }
+
+    /// <summary>Whether it is on and plugged in.</summary>
+    public bool IsReachable { get; private set; }
+
+    public string Output => _earlierOutput + _init?.Output;
+
+    private string Cable => $"{_switch}-{_number}";
+
+    /// <param name="seed">The directory that <c>controlplane init</c> has created.</param>
+    public Task FormatDiskAsync(string seed) => ShellAsync($"""
+        truncate -s 8G disk.img; mkfs.ext4 -qm0 disk.img
+        mkdir disk; mount -o loop disk.img disk
+        cp -a '{seed}' disk/server
+        """);
+
+    /// <param name="cluster">The value of <c>--initial-cluster</c>.</param>
+    public async Task BootAsync(string cluster)
+    {
+        var join = string.Concat(Limits.Directories.Select(group => $"echo $$ > {group}/cgroup.procs;"));
+        _init = BinaryProcess.Start("unshare", _directory, null,
+        [
+            "--net", "--pid", "--fork", "--mount-proc", "--kill-child",
+            "sh", "-ec", $"{join} exec unshare --cgroup \"$@\"", "sh",
+            "sh", "-e", $"{AppContext.BaseDirectory}/Visitors/host.sh",
+            BinaryProcess.BinaryPath, Name, Address, cluster, $"{HostLimits.MemoryBytes}", _directory,
+        ]);
+        await _init.WaitForLineAsync("waits for its cable", Timeout);
+        await ShellAsync(
+            $"ip link add {Cable} up type veth peer name eth0 address 0a:00:00:00:01:0{_number} netns {_init.Id}");
+        await SetLinkAsync(isUp: true);
+        _init.WriteLine("");
+    }
+
+    /// <summary>Unplugs it first, because the kernel would close its connections in good order.</summary>
+    public async Task CutPowerAsync()
+    {
+        if (_init is null) return;
+        IsReachable = false;
+        await ShellAsync($"ip link delete {Cable} || true");
+        _init.KillTree();
+        await _init.WaitForExitAsync(Timeout);
+        _earlierOutput += _init.Output;
+        await _init.DisposeAsync();
+        _init = null;
+        await Eventually.UntilAsync(Limits.TryRemoveChildren, () => $"processes of {Name} are still running");
+    }
+
+    /// <summary>Cuts the link beyond the first switch, so that the host still has a carrier.</summary>
+    public async Task SetLinkAsync(bool isUp)
+    {
+        if (!isUp) IsReachable = false;
+        await ShellAsync($"ip link set {Cable} {(isUp ? $"master {_switch}" : "nomaster")}");
+        IsReachable = isUp;
+    }
+
+    public Task SetPeerPortAsync(bool isOpen) => InsideAsync(isOpen ? "nft delete table ip cut" : """
+        nft add table ip cut
+        nft add chain ip cut in '{ type filter hook input priority 0; }'
+        nft add rule ip cut in tcp dport 7000 drop
+        nft add rule ip cut in tcp sport 7000 drop
+        """);
+
+    /// <summary>Takes all free space. The disk's image is sparse, so this takes none of this machine's.</summary>
+    public Task SetDiskFullAsync(bool isFull) => ShellAsync(!isFull ? "rm disk/filler*" : """
+        for size in 1G 64M 4M 256K 4K; do
+          while fallocate -l $size "$(mktemp disk/filler.XXXXXX)" 2>&-; do :; done
+        done
+        """);
+
+    public Task SetDiskHungAsync(bool isHung) => ShellAsync($"fsfreeze {(isHung ? "--freeze" : "--unfreeze")} disk");
+
+    public Task SetServerPausedAsync(bool isPaused) =>
+        InsideAsync($"kill -{(isPaused ? "STOP" : "CONT")} $(cat /run/server.pid)");
+
+    public Task SetAgentKilledAsync(bool isKilled) =>
+        InsideAsync(isKilled ? "touch /run/agent.stopped; kill -KILL $(cat /run/agent.pid)" : "rm /run/agent.stopped");
+
+    /// <summary>Sets the wall clock of its server and agent, relative to the true time.</summary>
+    public void SetClock(TimeSpan offset) => _faults.JumpClock(offset);
+
+    /// <summary>Creates a socket in its network namespace.</summary>
+    public async Task<Socket> NewSocketAsync()
+    {
+        using var network = File.OpenHandle($"/proc/{_init!.Id}/ns/net");
+        var created = new TaskCompletionSource<Socket>(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        // A namespace belongs to a thread, and a socket stays in the one in which it was created.
+        new Thread(() =>
+        {
+            var hasEntered = SetNamespace(network, NetworkNamespace) == 0;
+            if (hasEntered) created.SetResult(new(SocketType.Stream, ProtocolType.Tcp));
+            else created.SetException(new IOException($"cannot enter the network namespace of {Name}"));
+        }).Start();
+        return await created.Task;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        // A process that waits for a frozen disk cannot be killed.
+        await ShellAsync("fsfreeze --unfreeze disk 2>&- || true");
+        await CutPowerAsync();
+        Limits.Remove();
+        _faults.Dispose();
+        await ShellAsync("! mountpoint -q disk || umount disk");
+    }
+
+    [DllImport("libc", EntryPoint = "setns")]
+    private static extern int SetNamespace(SafeFileHandle file, int type);
+
+    private Task InsideAsync(string script)
+    {
+        var spaces = $"/proc/{_init!.Id}/ns";
+        return RunAsync("nsenter",
+            $"--mount={spaces}/mnt", $"--net={spaces}/net", $"--pid={spaces}/pid_for_children", "sh", "-ec", script);
+    }
+
+    private Task ShellAsync(string script) => RunAsync("sh", "-ec", script);
+
+    private async Task RunAsync(string program, params string[] arguments)
+    {
+        var result = await BinaryProcess.RunAsync(program, _directory, null, arguments, Timeout);
+        Assert.True(result.ExitCode == 0, $"{Name}: {arguments[^1]}: {result}");
+    }
+}
