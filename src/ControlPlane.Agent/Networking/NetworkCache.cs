@@ -20,6 +20,7 @@ namespace ControlPlane.Agent.Networking;
 internal sealed class NetworkCache(string data)
 {
     private readonly string _directory = Path.Combine(data, "network-cache");
+    private readonly CacheWriter _writer = new();
 
     public IReadOnlyList<Service>? Services => Load<Service>();
 
@@ -46,20 +47,20 @@ internal sealed class NetworkCache(string data)
     public bool IsolatesTenants
     {
         get => CacheFile.Read(PathOf("features"), json => json).Flag("isolatesTenants") == true;
-        set => CacheFile.Write(PathOf("features"), new JsonObject { ["isolatesTenants"] = value });
+        set => _writer.Write(PathOf("features"), new JsonObject { ["isolatesTenants"] = value });
     }
 
     public ExternalIpRanges ExternalIps
     {
         get => new(CacheFile.Read(PathOf("external-ips"), json => json).Text("ranges"));
-        set => CacheFile.Write(PathOf("external-ips"), new JsonObject { ["ranges"] = value.Setting });
+        set => _writer.Write(PathOf("external-ips"), new JsonObject { ["ranges"] = value.Setting });
     }
 
     /// <summary>The UIDs of the running pods whose host ports exceeded their budget.</summary>
     public IReadOnlyCollection<string> PodsWithoutHostPorts
     {
         get => CacheFile.Read(PathOf("host-ports"), json => json.Texts("skipped")) ?? [];
-        set => CacheFile.Write(PathOf("host-ports"),
+        set => _writer.Write(PathOf("host-ports"),
             new JsonObject { ["skipped"] = new JsonArray([.. value.Select(uid => JsonValue.Create(uid))]) });
     }
 
@@ -77,14 +78,14 @@ internal sealed class NetworkCache(string data)
     public void SaveGrants(string budget, IReadOnlyDictionary<string, long> granted) =>
         WriteMap($"{budget}-grants", granted, amount => amount);
 
-    public void Save(PolicyInputs inputs) => CacheFile.Write(PathOf("policies"), new JsonObject
+    public void Save(PolicyInputs inputs) => _writer.Write(PathOf("policies"), new JsonObject
     {
         ["policies"] = ArrayOf(inputs.Policies.Select(policy => policy with { Metadata = Trim(policy.Metadata) })),
         ["pods"] = ArrayOf(inputs.Pods),
         ["namespaces"] = ArrayOf(inputs.Namespaces),
     });
 
-    public void Save(IEnumerable<DnatRule> loadBalancers) => CacheFile.Write(PathOf("load-balancers"),
+    public void Save(IEnumerable<DnatRule> loadBalancers) => _writer.Write(PathOf("load-balancers"),
         new JsonArray([.. loadBalancers.Select(rule => new JsonObject
         {
             ["address"] = $"{rule.Address}",
@@ -95,7 +96,7 @@ internal sealed class NetworkCache(string data)
             ["sources"] = new JsonArray([.. rule.Sources.Select(source => $"{source}")]),
         })]));
 
-    public void Save(ClusterRanges ranges) => CacheFile.Write(PathOf("ranges"), ranges.ToData());
+    public void Save(ClusterRanges ranges) => _writer.Write(PathOf("ranges"), ranges.ToData());
 
     public void Save(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
     {
@@ -131,11 +132,11 @@ internal sealed class NetworkCache(string data)
         PathOf(name), json => json.AsObject().ToDictionary(entry => entry.Key, entry => read(entry.Value))) ?? [];
 
     private void WriteMap<T>(string name, IReadOnlyDictionary<string, T> map, Func<T, JsonNode?> write) =>
-        CacheFile.Write(
+        _writer.Write(
             PathOf(name), new JsonObject(map.Select(one => KeyValuePair.Create(one.Key, write(one.Value)))));
 
     private void Write<T>(IEnumerable<T> items) where T : class, IResource<T> =>
-        CacheFile.Write(PathOf(T.Resource.Plural), ArrayOf(items));
+        _writer.Write(PathOf(T.Resource.Plural), ArrayOf(items));
 
     private List<T>? Load<T>() where T : class, IResource<T> => CacheFile.Read(PathOf(T.Resource.Plural), ListOf<T>);
 

@@ -189,9 +189,14 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
             _proxies = new(time, logger);
         }
 
-        if (_proxies is null && !_hasNftables) KeepHalfClosedConnections();
+        // Only the first update touches the disk, so that the rules stay current if it hangs.
+        if (_proxies is null && !_hasNftables)
+        {
+            KeepHalfClosedConnections();
+            File.Delete(_proxyMarkerFile);
+        }
+
         _hasNftables = _proxies is null;
-        if (_hasNftables) File.Delete(_proxyMarkerFile);
 
         // Load balancers have sockets of their own.
         _proxies?.Set(forwards.FindAll(forward => forward.PortUse is null));

@@ -14,6 +14,7 @@ namespace ControlPlane.Agent.Streams;
 internal sealed class KnownServers(ImmutableArray<Uri> configured, string? data, Action<ImmutableArray<Uri>> onKnown)
     : IAgentComponent
 {
+    private readonly CacheWriter _writer = new();
     private volatile ImmutableList<Uri> _all = [.. configured];
 
     /// <summary>All servers, the ready ones first.</summary>
@@ -35,7 +36,7 @@ internal sealed class KnownServers(ImmutableArray<Uri> configured, string? data,
         _all = listed.Count == 0 ? [.. configured] : [.. listed];
         onKnown([.. _all]);
         if (CachePath is null) return;
-        CacheFile.Write(CachePath, new JsonObject
+        _writer.Write(CachePath, new JsonObject
         {
             ["configured"] = string.Join(',', configured),
             ["servers"] = new JsonArray([.. _all.Select(server => (JsonNode)server.ToString())]),
