@@ -307,14 +307,15 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             // A suspended process misses renewals without seeing any error.
             var missedRenewals = managed.HasFailed || _time.GetUptime() - managed.RenewedAt >= _schedule.GracePeriod;
             await RenewLeaseAsync(managed, cancellationToken);
-            missedRenewals = missedRenewals || await IsMarkedNotReadyAsync(managed, cancellationToken);
+            var isCheckDue = missedRenewals || _time.GetUptime() - managed.CheckedAt >= _schedule.GracePeriod;
+            var isMarked = isCheckDue && await IsMarkedNotReadyAsync(managed, cancellationToken);
             var statusAge = _time.GetUptime() - managed.StatusWrittenAt;
-            if (missedRenewals || HasPressureChanged(managed)
+            if (missedRenewals || isMarked || HasPressureChanged(managed)
                 || (statusAge >= _options.StatusInterval
                     && statusAge / RenewalsPerStatusMin >= LeaseIntervalOf(managed)))
             {
-                // After missed renewals the node may have been marked Unknown, so report Ready immediately.
-                await WriteStatusAsync(managed, isTransition: missedRenewals, cancellationToken);
+                // After missed renewals the node may be about to be marked Unknown, so report Ready in any case.
+                await WriteStatusAsync(managed, isTransition: isMarked, cancellationToken);
             }
 
             managed.HasFailed = false;
@@ -341,7 +342,6 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     private async Task<bool> IsMarkedNotReadyAsync(ManagedNode managed, CancellationToken cancellationToken)
     {
         var now = _time.GetUptime();
-        if (now - managed.CheckedAt < _schedule.GracePeriod) return false;
         var node = (await _client.GetAsync(KeyOf(managed), cancellationToken)).As<Node>();
         managed.CheckedAt = now;
         _onNodeRead(node);

@@ -61,8 +61,12 @@ public sealed class NodeStatusUpdaterTests
         await AdvanceUntilAsync(() => Renewals() >= 4);
         Assert.Equal(0, StatusWrites());
 
+        var suspendedAt = _time.GetUtcNow();
         _time.Advance(Grace + (Grace / 4));
         await AdvanceUntilAsync(() => StatusWrites() == 1);
+
+        // Nobody had marked the node, so it has been ready all along.
+        Assert.All(_api.All<Node>()[0].Status.Conditions, one => Assert.True(one.LastTransitionTime < suspendedAt));
     }
 
     [Fact]
