@@ -58,7 +58,7 @@ internal sealed partial class Bootstrap(
                 await EnsurePriorityAsync("system-cluster-critical", 2_000_000_000, cancellationToken);
                 await EnsureAsync(
                     new(StorageClass.Resource, null, "local"), StorageClassDocument, cancellationToken);
-                await EnsureAsync(new(Queue.Resource, null, Queue.DefaultName), QueueDocument, cancellationToken);
+                await TryEnsureQueueAsync(cancellationToken);
                 await RoleBootstrap.RunAsync(pipeline.Context, cancellationToken);
                 await PublishRangesAsync(cancellationToken);
                 await PublishAddressAsync(cancellationToken);
@@ -78,7 +78,20 @@ internal sealed partial class Bootstrap(
     public Task MaintainEndpointsAsync(CancellationToken cancellationToken) =>
         _endpoints?.RunAsync(cancellationToken) ?? Task.CompletedTask;
 
-    // The queue also works without its object, but then no list shows its share.
+    // The queue also works without its object, but then no list shows its share. A full store or an admission webhook
+    // must not keep an upgraded server unready for that.
+    private async Task TryEnsureQueueAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await EnsureAsync(new(Queue.Resource, null, Queue.DefaultName), QueueDocument, cancellationToken);
+        }
+        catch (ApiException rejection) when (rejection.Status.Code is not (503 or 504))
+        {
+            logger.LogWarning("cannot create the Queue default until the next start: {Reason}", rejection.Message);
+        }
+    }
+
     private static JsonObject QueueDocument() => new()
     {
         ["apiVersion"] = Queue.Resource.Kind.ApiVersion,
