@@ -42,8 +42,12 @@ internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator r
 
         var manifest = tag is null ? repository.BlobOf(reference) : BlobId.Of(repository.NamespaceUid, content);
         var sizes = await ResolveChildrenAsync(repository, content, http.RequestAborted);
-        using (var writer = blobs.Create(repository.NamespaceUid))
+
+        // Moving a tag needs no space, so a release that only changes config works on a full disk.
+        var isStored = manifest == BlobId.Of(repository.NamespaceUid, content) && blobs.TryTouch(manifest);
+        if (!isStored)
         {
+            using var writer = blobs.Create(repository.NamespaceUid);
             await writer.AppendAsync(new MemoryStream(content), content.Length, http.RequestAborted);
             writer.Commit(manifest);
         }

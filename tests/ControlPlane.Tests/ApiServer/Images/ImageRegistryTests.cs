@@ -193,6 +193,17 @@ public sealed class ImageRegistryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_stored_image_gets_another_tag_without_free_space()
+    {
+        await PushAsync(_admin, "default/web", "1", First);
+        var usedBytes = First.Manifest.Length + First.Config.Length + First.Layers[0].Length;
+        var rest = new byte[(100 << 10) - usedBytes - (4 * BlobStore.FileOverheadBytes)];
+        await SendAsync(201, _admin, "POST", $"{Uploads}?digest={ContentDigest.Of(rest)}", rest);
+        await SendAsync(413, _admin, "POST", $"{Uploads}?digest={ContentDigest.Of([1])}", [1]);
+        await SendAsync(201, _admin, "PUT", "default/web/manifests/latest", First.Manifest);
+    }
+
+    [Fact]
     public async Task A_blob_is_uploaded_in_chunks_and_read_in_ranges()
     {
         var upload = (await SendAsync(202, _admin, "POST", Uploads)).Headers.Location!.ToString();
