@@ -35,8 +35,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         DrillAsync(new((host, isCut) => host.SetPeerPortAsync(!isCut)) { RollsOut = true });
 
     [SlowFact(Budget)]
-    public Task A_disk_is_full() =>
-        DrillAsync(new((host, isFull) => host.SetDiskFullAsync(isFull)) { RollsOut = true });
+    public Task A_disk_is_full() => DrillAsync(new(FillDiskAsync) { RollsOut = true });
 
     [SlowFact(Budget)]
     [Trait("Suite", "Long")]
@@ -121,6 +120,23 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     };
 
     private Task PowerAsync(VisitedHost host, bool isOff) => isOff ? host.CutPowerAsync() : cluster.BootAsync(host);
+
+    private async Task FillDiskAsync(VisitedHost host, bool isFull)
+    {
+        await host.SetDiskFullAsync(isFull);
+        if (!isFull) return;
+        const string ConfigMaps = "/api/v1/namespaces/default/configmaps";
+
+        // The server notices only when its log has used up the space that it has preallocated.
+        using var api = cluster.ApiOf(cluster.Hosts.First(other => other != host));
+        await Eventually.BecomesAsync(async () =>
+        {
+            var ballast = $"{{metadata: {{generateName: ballast-}}, data: {{a: {new string('a', 1_000_000)}}}}}";
+            for (var count = 0; count < 6; count++) await api.CreateAsync(ConfigMaps, ballast);
+            return await cluster.RunAsync("member", "list");
+        }, list => list.Contains("disk full"), JsonCluster.Timeout);
+        await api.UntilAsync($"/api/v1/nodes/{host.Name}", node => node.Count("spec", "taints") > 0);
+    }
 
     private async Task DrainAsync(VisitedHost host, bool isDrained)
     {
