@@ -31,6 +31,7 @@ return await Arguments.RunAsync(async () => args switch
     ["agents", .. var words] => await FleetMain.RunAsync(words),
     ["api", .. var words] => await ApiScenario.RunAsync(words),
     ["evictions", .. var words] => EvictionScenario.Run(words),
+    ["backlog", .. var words] => await BacklogScenario.RunAsync(words),
     ["gang", .. var words] => GangScenario.Run(words),
     ["mixes", .. var words] => MixScenario.Run(words),
     ["containers", .. var words] => await ContainerScenario.RunAsync(words),

@@ -70,7 +70,7 @@ internal sealed class JobPodCounts
         new() { Succeeded = [.. _uncountedSucceeded], Failed = [.. _uncountedFailed] };
 
     /// <summary>Returns whether the pod failure policy ignores the pod's failure.</summary>
-    public bool IsIgnored(Pod pod) => PodFailureRules.Evaluate(_job.Spec.PodFailurePolicy, pod).Action == "Ignore";
+    public bool IsIgnored(Pod pod) => PodFailureRules.Evaluate(_job.Spec, pod).Action == "Ignore";
 
     /// <summary>Counts pods that are being terminated as failed, regardless of their status.</summary>
     public void CountAsFailed(IEnumerable<Pod> pods)
@@ -176,7 +176,7 @@ internal sealed class JobPodCounts
     }
 
     private bool IsLastAttempt(Pod pod, int limit) =>
-        PodFailureRules.Evaluate(_job.Spec.PodFailurePolicy, pod).Action switch
+        PodFailureRules.Evaluate(_job.Spec, pod).Action switch
         {
             "FailIndex" => true,
             "Ignore" => false,

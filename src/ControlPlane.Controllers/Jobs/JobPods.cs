@@ -24,10 +24,11 @@ internal static class JobPods
     public static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(TrackingFinalizer) == true;
 
     /// <summary>
-    /// Returns whether a node evicted the pod from revocable capacity. That causes no backoff, because a node evicts
-    /// many at once, which would pause the whole Job for minutes.
+    /// Returns whether a node evicted the pod from revocable capacity, or another queue reclaimed it. That causes no
+    /// backoff, because it hits many pods at once, which would pause the whole Job for minutes.
     /// </summary>
-    public static bool WasRevoked(Pod pod) => pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod);
+    public static bool WasRevoked(Pod pod) =>
+        Reclaiming.WasReclaimed(pod) || (pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod));
 
     /// <summary>Returns whether a pod lost its revocable capacity through no fault of its own.</summary>
     public static bool IsDisruptedBorrower(Pod pod) =>

@@ -92,7 +92,7 @@ internal sealed class JobSync
     {
         foreach (var pod in _pods)
         {
-            if (PodFailureRules.Evaluate(Spec.PodFailurePolicy, pod) is ("FailJob", var reason))
+            if (PodFailureRules.Evaluate(Spec, pod) is ("FailJob", var reason))
             {
                 return new(false, "PodFailurePolicy", reason);
             }

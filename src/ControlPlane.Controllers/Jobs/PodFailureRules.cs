@@ -6,16 +6,19 @@ namespace ControlPlane.Controllers.Jobs;
 
 /// <summary>
 /// Evaluates <c>spec.podFailurePolicy</c> for a failed pod. The first matching rule wins, and the default is
-/// <c>Count</c>.
+/// <c>Count</c>, or <c>Ignore</c> for a pod that another queue has reclaimed.
 /// </summary>
 internal static class PodFailureRules
 {
     /// <summary>Returns the action for a failed pod and the reason for it.</summary>
-    public static (string Action, string Reason) Evaluate(PodFailurePolicy? policy, Pod pod)
+    public static (string Action, string Reason) Evaluate(JobSpec spec, Pod pod)
     {
         // Losing revocable capacity is expected, and its exit code 137 must not match a rule for real failures.
         if (JobPods.IsDisruptedBorrower(pod)) return ("Ignore", "");
-        if (policy is null || pod.Status.Phase != PodPhase.Failed) return ("Count", "");
+        // A limit of 0 asks that the work never runs twice.
+        var mayRetry = spec.BackoffLimit != 0 && spec.BackoffLimitPerIndex != 0;
+        var fallback = mayRetry && Reclaiming.WasReclaimed(pod) ? "Ignore" : "Count";
+        if (spec.PodFailurePolicy is not { } policy || pod.Status.Phase != PodPhase.Failed) return (fallback, "");
         for (var index = 0; index < policy.Rules.Length; index++)
         {
             var rule = policy.Rules[index];
@@ -33,7 +36,7 @@ internal static class PodFailureRules
             }
         }
 
-        return ("Count", "");
+        return (fallback, "");
     }
 
     private static (string Name, int ExitCode)? FindContainer(OnExitCodes codes, Pod pod)

@@ -51,13 +51,13 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
             state.Refresh();
             while (state.Place(SchedulingLoop.BindingsMax) is not null) state.Refresh();
             var chooser = new VictimSelector(time);
-            var evictions = chooser.Choose(state);
-            new GangReservation(time).Update(state, gang => chooser.TryPreemptFor(state, gang, evictions));
+            chooser.Choose(state);
+            new CapacityReservation(time).Update(state);
             chooser.ChooseForFrameworks(state);
             chooser.ChooseRevocable(state);
             var explanations = new Dictionary<PodClass, FitDiagnosis>();
-            var shares = new QueueShares(state);
-            foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, shares);
+            var obstacles = new ObstacleMessages(state);
+            foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, obstacles);
             QueueStatuses.Of(state);
             FrameworkStatuses.Of(state);
             return false;

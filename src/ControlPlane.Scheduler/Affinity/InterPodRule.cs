@@ -31,6 +31,16 @@ public abstract class InterPodRule(PodSet pods, Topology topology, string reason
         }
     }
 
+    /// <summary>Returns whether the rule admits one row.</summary>
+    internal bool Admits(int row)
+    {
+        var domain = topology.DomainOfRows()[row];
+        if (domain == Topology.None) return !NeedsDomain;
+        var counts = Count();
+        var (least, most) = BoundsOf(counts);
+        return counts[domain] >= least && counts[domain] <= most;
+    }
+
     protected virtual Span<int> Count() => pods.CountIn(topology);
 
     /// <summary>Returns the minimum and maximum number of matching pods that a domain may have.</summary>

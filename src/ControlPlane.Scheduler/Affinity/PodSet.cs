@@ -18,6 +18,12 @@ public class PodSet
     internal void Add(int row, int change)
     {
         Version++;
+        Adjust(row, change);
+    }
+
+    /// <summary>Changes a count but not <see cref="Version"/>, for a trial that the caller undoes.</summary>
+    internal void Adjust(int row, int change)
+    {
         var count = _countOn.GetValueOrDefault(row) + change;
         if (count == 0) _countOn.Remove(row);
         else _countOn[row] = count;

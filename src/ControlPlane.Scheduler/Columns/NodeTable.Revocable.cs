@@ -13,7 +13,7 @@ public sealed partial class NodeTable
     public bool SharesRevocable { get; private set; }
 
     /// <summary>Incremented whenever a node's revocable capacity changes.</summary>
-    internal long RevocableVersion { get; private set; }
+    public long RevocableVersion { get; private set; }
 
     public bool IsRevocable(int resource) => resource == _revocableCpu || resource == _revocableMemory;
 
@@ -53,7 +53,7 @@ public sealed partial class NodeTable
     }
 
     /// <summary>
-    /// Makes shares and entitlements refer to the revocable columns instead of all others, until the result is
+    /// Makes shares refer to the revocable columns instead of all others, until the result is
     /// disposed. See <see cref="TotalOf"/>.
     /// </summary>
     public IDisposable ShareRevocable()

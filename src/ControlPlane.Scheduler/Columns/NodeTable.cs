@@ -43,6 +43,9 @@ public sealed partial class NodeTable
     /// <summary>The memory column, in bytes.</summary>
     public const int MemoryResource = 1;
 
+    /// <summary>The column of pod slots.</summary>
+    public const int PodsResource = 2;
+
     // A reader that falls further behind than this many changes rescans every row.
     private const int ChangesRetained = 4096;
 
@@ -193,6 +196,13 @@ public sealed partial class NodeTable
     /// revocable columns or all others, depending on <see cref="SharesRevocable"/>.
     /// </summary>
     public Int128 TotalOf(int resource) => IsRevocable(resource) == SharesRevocable ? _totals[resource] : 0;
+
+    /// <summary>Returns the cluster's total of a resource, whichever kind of capacity is being shared.</summary>
+    internal Int128 CapacityOf(int resource) => _totals[resource];
+
+    /// <summary>The nodes that accept any pod: those that are ready, uncordoned and untainted.</summary>
+    internal NodeFilter OpenNodes => field ??= new(
+        this, node => !node.IsUnschedulable && node.Taints.All(taint => taint.Effect == TaintEffect.PreferNoSchedule));
 
     /// <summary>Returns the largest allocatable amount of a resource on any node.</summary>
     public long LargestOf(int resource) => _allocatable[resource].Take(RowCount).Append(0).Max();

@@ -1,40 +1,33 @@
-using Loss = (bool IsLate, int Tier, int Priority);
-
 namespace ControlPlane.Scheduler.Preemption;
 
 /// <summary>
 /// Caches the preemption cost per node between searches, so that unchanged nodes are not re-evaluated.
 /// </summary>
-/// <remarks>Clear or replace it when the set of borrowing or terminating pods changes.</remarks>
+/// <remarks>
+/// Victims are always checked against the current state. But a node can become cheaper without changing, so a search
+/// that fails with a used cache must be repeated with an empty one.
+/// </remarks>
 public sealed class PreemptionCache
 {
-    private readonly Dictionary<PreemptingPod, RowLosses> _byPreemptor = [];
+    private readonly Dictionary<PreemptingPod, RowCost[]> _byPreemptor = [];
 
     public void Clear() => _byPreemptor.Clear();
 
-    internal RowLosses Of(PreemptingPod preemptor, int rowCount)
+    /// <summary>Frees the memory for a pod that will not be searched for again.</summary>
+    public void Remove(PreemptingPod preemptor) => _byPreemptor.Remove(preemptor);
+
+    internal RowCost[] Of(PreemptingPod preemptor, int rowCount)
     {
-        if (!_byPreemptor.TryGetValue(preemptor, out var losses)) _byPreemptor.Add(preemptor, losses = new(rowCount));
-        return losses;
+        if (_byPreemptor.TryGetValue(preemptor, out var costs)) return costs;
+        return _byPreemptor[preemptor] = new RowCost[rowCount];
     }
 }
 
-/// <summary>The preemption cost of each node for one pod.</summary>
-internal sealed class RowLosses(int rowCount)
+/// <summary>The cost of preempting on one node.</summary>
+/// <param name="Version">The row's version at the time, or 0 if it has not been evaluated.</param>
+/// <param name="Rank">Lower is cheaper.</param>
+/// <param name="Age">The age of the oldest victim.</param>
+internal readonly record struct RowCost(int Version, Int128 Rank, long Age)
 {
-    /// <summary>The row version at which each cost was computed, or 0 if never.</summary>
-    public int[] SeenAt { get; } = new int[rowCount];
-
-    /// <summary>The <see cref="RankOf"/> of each row's victims, or <see cref="Infeasible"/>.</summary>
-    public Int128[] Least { get; } = new Int128[rowCount];
-
     public static Int128 Infeasible => Int128.MaxValue;
-
-    /// <summary>
-    /// Returns a sort key: the number of victims that a disruption budget protects, then the cost of the most important
-    /// victim, then the number of victims.
-    /// </summary>
-    public static Int128 RankOf(int protectedCount, Loss loss, int victimCount) =>
-        ((Int128)protectedCount << 100) + ((Int128)(loss.IsLate ? 1 : 0) << 96)
-        + ((Int128)loss.Tier << 64) + ((Int128)loss.Priority << 32) + victimCount;
 }

@@ -1,21 +1,60 @@
+using System.Collections.Immutable;
+using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Preemption;
 
-/// <summary>A pod assigned to a node, as a potential preemption victim.</summary>
-/// <param name="Pod">The caller's record of the pod.</param>
-/// <param name="Queue">Null if its queue was deleted.</param>
-/// <param name="Age">Higher for pods that have been assigned longer.</param>
-/// <param name="IsBorrowing">Whether it uses capacity that other queues are entitled to.</param>
-/// <param name="IsTerminating">Whether it is already terminating.</param>
-public readonly record struct VictimCandidate<T>(
-    T Pod, PodClass Class, QueueNode? Queue, int Priority, long Age, bool IsBorrowing, bool IsTerminating)
+/// <summary>How capacity is held, from the cheapest to take to the most expensive.</summary>
+public enum HolderKind
 {
+    /// <summary>It will be freed without further action.</summary>
+    Terminating,
+
+    /// <summary>It is set aside for a pending pod as it becomes free, so it can overcommit the node.</summary>
+    Reservation,
+
+    /// <summary>It is offered to a framework.</summary>
+    Offer,
+
+    /// <summary>It is held for a pending pod whose victims are terminating.</summary>
+    Nomination,
+
+    /// <summary>A pod runs on revocable capacity.</summary>
+    Revocable,
+
+    /// <summary>A pod runs on regular capacity.</summary>
+    Running,
+}
+
+/// <summary>A holder of capacity on a node, as a potential preemption victim.</summary>
+/// <param name="Holder">The caller's record of the pod or offer.</param>
+/// <param name="Row">Negative if its node is not in the table.</param>
+/// <param name="Queue">Null if its queue was deleted.</param>
+public sealed record VictimCandidate(
+    object Holder, HolderKind Kind, int Row, ImmutableArray<ResourceAmount> Requests, QueueNode? Queue, int Priority)
+{
+    /// <summary>Higher for pods that have been assigned longer.</summary>
+    public long Age { get; init; }
+
+    /// <inheritdoc cref="PreemptingPod.IsCritical"/>
+    public bool IsCritical { get; init; }
+
     /// <summary>The pod's GPUs on the node.</summary>
     public GpuSet Gpus { get; init; }
 
+    /// <summary>The pod sets that it is counted in.</summary>
+    public ImmutableArray<PodSet> Sets { get; init; } = [];
+
     /// <summary>The number of other pods that would be preempted with it.</summary>
     public int CompanionCount { get; init; }
+
+    /// <summary>The ready pods of its app. Null unless it is one of them.</summary>
+    public ReadyPods? App { get; init; }
+}
+
+/// <summary>Counts the ready pods of one app, so that its last one is preempted last.</summary>
+public sealed class ReadyPods
+{
+    public int Count { get; set; }
 }

@@ -1,219 +1,206 @@
-using System.Collections.Immutable;
+using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
-using Loss = (bool IsLate, int Tier, int Priority);
 
 namespace ControlPlane.Scheduler.Preemption;
 
-/// <summary>A node and the pods to preempt on it.</summary>
-/// <param name="Victims">Empty if enough of its pods are already terminating.</param>
-public sealed record PreemptionCandidate<T>(int Row, ImmutableArray<T> Victims);
+/// <summary>A node for a pending pod, and the holders to preempt. Under a limit, they can be on other nodes.</summary>
+/// <param name="Victims">Empty if enough pods are already terminating.</param>
+public sealed record PreemptionCandidate(int Row, IReadOnlyList<VictimCandidate> Victims);
 
-/// <summary>Finds the cheapest set of pods to preempt for a pending pod.</summary>
-/// <remarks>See <see cref="PreemptingPod"/> for which pods may be preempted and why that terminates.</remarks>
-public static class VictimSearch
+/// <summary>One search for the cheapest victims that <see cref="PreemptionRule"/> allows a pending pod.</summary>
+public sealed class VictimSearch
 {
-    /// <summary>
-    /// Searches all nodes that satisfy the pod's constraints. The victims must also bring the pod within its queue's
-    /// limits.
-    /// </summary>
-    /// <param name="candidatesOf">Returns a row's terminating and preemptible pods. Others can be omitted.</param>
-    /// <param name="isAllowed">
-    /// Returns whether a pod may be preempted in addition to those already chosen. Only a
-    /// <see cref="PreemptingPod.Guarantee"/> overrides it, as a last resort.
-    /// </param>
-    /// <param name="cache">The cache from earlier searches. It does not affect the result.</param>
-    /// <param name="evaluatedCount">The number of nodes evaluated.</param>
+    // After this many cached costs have turned out to be stale, all are discarded.
+    private const int StaleCostsMax = 8;
+
+    // The candidates under a limit that are kept in case a node's own victims rule out the cheapest ones.
+    private const int SpareCandidateCount = 16;
+
+    private readonly NodeTable _table;
+    private readonly PreemptionRule _rule;
+    private readonly IVictimSource _source;
+    private readonly Shortfall _shortfall;
+    private readonly VictimSet _set;
+    private readonly VictimCosts _costs;
+    private readonly List<VictimCandidate> _holders = [];
+    private readonly List<VictimCandidate> _onNode = [];
+    private List<VictimCandidate> _underLimit = [];
+    private byte[] _feasible = [];
+
+    public VictimSearch(QueueTree tree, PreemptionRule rule, IVictimSource source)
+    {
+        _table = tree.Table;
+        _rule = rule;
+        _source = source;
+        _shortfall = new(tree, rule, source);
+        _set = new(_shortfall, rule, source);
+        _costs = new(rule);
+    }
+
+    /// <summary>The number of nodes evaluated.</summary>
+    public int EvaluatedCount { get; private set; }
+
+    /// <summary>If the search failed, the most specific reason.</summary>
+    public Obstacle Obstacle { get; private set; }
+
+    /// <summary>For <see cref="Obstacle.Budget"/>, a pod that the budget protects.</summary>
+    public VictimCandidate? Protected => _set.Protected;
+
+    /// <summary>Searches all nodes that satisfy the pod's constraints.</summary>
     /// <returns>
-    /// The node with the fewest overrides, then the least important top victim, then the fewest victims, then the
-    /// lowest row. Null if preemption cannot help.
+    /// The cheapest node by <see cref="VictimCosts.RankOf"/>. Ties go to the pod's preferences, then to the youngest
+    /// victims, then to the lowest row. Null if preemption cannot help.
     /// </returns>
-    public static PreemptionCandidate<T>? Find<T>(QueueTree tree, PreemptingPod preemptor,
-        Func<int, IEnumerable<VictimCandidate<T>>> candidatesOf, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
-        PreemptionCache cache, out int evaluatedCount)
+    public PreemptionCandidate? Find(PreemptionCache cache)
     {
-        var shortfall = new Shortfall(tree, preemptor);
-        var rows = preemptor.Class.FeasibleRows(tree.Table);
-        var rowCount = tree.Table.RowCount;
-        // Bypass the cache under a queue limit, since a placement anywhere changes the shortfall on every node.
-        var losses = shortfall.IsLimited ? new(rowCount) : cache.Of(preemptor, rowCount);
-        var holders = new List<(Loss Loss, VictimCandidate<T> Holder)>();
-        evaluatedCount = 0;
-        while (true)
+        if (_shortfall.Limited is { } limited && !TryCollectUnder(limited)) return null;
+        var wanted = _rule.Pod.Class;
+        _feasible = wanted.FeasibleRows(_table);
+        // Victims can satisfy an anti-affinity or a spread constraint, but no other rule.
+        var rows = wanted.EligibleRows(_table)[.._feasible.Length].ToArray();
+        foreach (var rule in wanted.Affinity.Rules)
         {
-            var best = -1;
-            var least = RowLosses.Infeasible;
-            for (var row = 0; row < rowCount; row++)
-            {
-                if (!RowBits.Has(rows, row)) continue;
-                if (losses.SeenAt[row] != tree.Table.VersionOf(row))
-                {
-                    Evaluate(row);
-                    evaluatedCount++;
-                }
+            if (rule is AffinityRule or ColocationRule) rule.Filter(rows);
+        }
 
-                if (losses.Least[row] < least)
-                {
-                    best = row;
-                    least = losses.Least[row];
-                }
-            }
-
+        // Under a limit, a placement anywhere changes the cost of every node.
+        var costs = _shortfall.Limited is null ? cache.Of(_rule.Pod, _table.RowCount) : new RowCost[_table.RowCount];
+        for (var staleCount = 0; ; staleCount++)
+        {
+            if (staleCount == StaleCostsMax) Array.Clear(costs);
+            var best = BestOf(rows, costs);
             if (best < 0) return null;
-            var victims = Evaluate(best);
-            if (losses.Least[best] == least) return new(best, [.. victims!]);
-            // The cached cost is stale because a disruption budget no longer allows those victims. Search again.
-        }
-
-        IEnumerable<T>? Evaluate(int row)
-        {
-            shortfall.Reset(row);
-            holders.Clear();
-            foreach (var holder in candidatesOf(row))
-            {
-                if (holder.IsTerminating) shortfall.Count(holder, 1);
-                else if (preemptor.MayPreempt(holder)) holders.Add((preemptor.LossOf(holder), holder));
-            }
-
-            var victims = VictimsOf(shortfall, holders, isAllowed, preemptor.Guarantee, out var protectedCount);
-            losses.SeenAt[row] = tree.Table.VersionOf(row);
-            losses.Least[row] = RankOf(victims, protectedCount);
-            return victims?.Select(victim => victim.Holder.Pod);
+            var expected = costs[best].Rank;
+            var victims = Evaluate(best, out costs[best]);
+            if (costs[best].Rank <= expected) return new(best, victims!);
         }
     }
 
-    private static Int128 RankOf<T>(List<(Loss Loss, VictimCandidate<T> Holder)>? victims, int protectedCount)
+    private int BestOf(byte[] rows, RowCost[] costs)
     {
-        if (victims is null) return RowLosses.Infeasible;
-        if (victims.Count == 0) return Int128.MinValue;
-        var worstLoss = victims.Max(victim => victim.Loss);
-        var podCount = victims.Sum(victim => 1 + victim.Holder.CompanionCount);
-        return RowLosses.RankOf(protectedCount, worstLoss, podCount);
+        var cheapest = new byte[rows.Length];
+        var least = RowCost.Infeasible;
+        for (var row = 0; row < costs.Length; row++)
+        {
+            if (!RowBits.Has(rows, row)) continue;
+            if (costs[row].Version != _table.VersionOf(row)) Evaluate(row, out costs[row]);
+            if (costs[row].Rank > least) continue;
+            if (costs[row].Rank < least) cheapest.AsSpan(0, (row >> 3) + 1).Clear();
+            least = costs[row].Rank;
+            RowBits.Set(cheapest, row, true);
+        }
+
+        if (least == RowCost.Infeasible) return -1;
+        var wanted = _rule.Pod.Class;
+        if (wanted.Affinity.HasPreferences) PreferenceScoring.RetainBest(wanted.Affinity, cheapest, costs.Length);
+        var best = -1;
+        for (var row = 0; row < costs.Length; row++)
+        {
+            if (RowBits.Has(cheapest, row) && (best < 0 || costs[row].Age < costs[best].Age)) best = row;
+        }
+
+        return best;
     }
 
-    private static List<(Loss Loss, VictimCandidate<T> Holder)>? VictimsOf<T>(Shortfall shortfall,
-        List<(Loss Loss, VictimCandidate<T> Holder)> holders, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
-        QueueNode? guarantee, out int protectedCount)
+    private bool TryCollectUnder(QueueNode limited)
+    {
+        var eligible = new List<VictimCandidate>();
+        var obstacle = Obstacle.None;
+        foreach (var holder in _source.HoldersIn(limited))
+        {
+            if (holder.Kind == HolderKind.Terminating || !_shortfall.IsReducedUnderLimitBy(holder)) continue;
+            if (IsEligible(holder, ref obstacle)) eligible.Add(holder);
+        }
+
+        EvaluatedCount += _table.RowCount;
+        _costs.Sort(eligible);
+        _underLimit = eligible;
+        if (Choose(out _) is not { } victims)
+        {
+            Note(obstacle);
+            Note(_set.Obstacle);
+            return false;
+        }
+
+        var needed = victims.Select(victim => victim.Holder).ToHashSet();
+        var spareCount = 0;
+        _underLimit = eligible.FindAll(one => needed.Contains(one.Holder) || spareCount++ < SpareCandidateCount);
+        return true;
+    }
+
+    private List<VictimCandidate>? Evaluate(int row, out RowCost cost)
+    {
+        EvaluatedCount++;
+        _holders.Clear();
+        _onNode.Clear();
+        _source.AddHoldersOn(row, _holders);
+        _shortfall.Enter(row, _holders, RowBits.Has(_feasible, row));
+        var obstacle = Obstacle.None;
+        foreach (var holder in _holders)
+        {
+            if (holder.Kind == HolderKind.Terminating || !_shortfall.IsReducedOnNodeBy(holder)) continue;
+            if (IsEligible(holder, ref obstacle)) _onNode.Add(holder);
+        }
+
+        List<VictimCandidate>? victims = null;
+        var protectedCount = 0;
+        if (WouldSuffice(_onNode))
+        {
+            _costs.Sort(_onNode);
+            victims = Choose(out protectedCount);
+            obstacle = _set.Obstacle;
+        }
+
+        _shortfall.Leave();
+        if (victims is null) Note(obstacle);
+        var rank = victims is null ? RowCost.Infeasible : _costs.RankOf(victims, protectedCount);
+        cost = new(_table.VersionOf(row), rank, victims?.Max(victim => (long?)victim.Age) ?? 0);
+        return victims;
+    }
+
+    private bool IsEligible(VictimCandidate holder, ref Obstacle worst)
+    {
+        var obstacle = _rule.Judge(holder);
+        var isHeld = holder.Kind != HolderKind.Reservation;
+        if (obstacle == Obstacle.None && isHeld && !_rule.Pod.MayEvict) obstacle = Obstacle.Policy;
+        if (obstacle > worst) worst = obstacle;
+        return obstacle == Obstacle.None;
+    }
+
+    private bool WouldSuffice(List<VictimCandidate> victims)
+    {
+        foreach (var victim in victims) _shortfall.Count(victim, 1);
+        var lacksResources = _shortfall.LacksResources;
+        foreach (var victim in victims) _shortfall.Count(victim, -1);
+        return !lacksResources;
+    }
+
+    private List<VictimCandidate>? Choose(out int protectedCount)
     {
         protectedCount = 0;
-        var victims = new List<(Loss Loss, VictimCandidate<T> Holder)>();
-        if (!shortfall.IsAny) return victims;
-        // Sort by importance, then by the number of pods preempted along with each, then youngest first.
-        holders.Sort(static (left, right) =>
+        if (_set.Choose(_onNode, _underLimit, mayViolateBudgets: false) is { } allowed) return allowed;
+        if (_set.Obstacle != Obstacle.Budget || _rule.Guarantee is null || !_source.GuaranteeOverridesBudgets)
         {
-            var order = left.Loss.CompareTo(right.Loss);
-            if (order == 0) order = left.Holder.CompanionCount.CompareTo(right.Holder.CompanionCount);
-            return order != 0 ? order : left.Holder.Age.CompareTo(right.Holder.Age);
-        });
-        var chosen = new List<T>();
-        List<(Loss Loss, VictimCandidate<T> Holder)>? lastResort = null;
-        foreach (var candidate in holders)
-        {
-            if (!isAllowed(chosen, candidate.Holder.Pod))
-            {
-                if (guarantee?.Contains(candidate.Holder.Queue) == false) (lastResort ??= []).Add(candidate);
-                continue;
-            }
-
-            victims.Add(candidate);
-            chosen.Add(candidate.Holder.Pod);
-            shortfall.Count(candidate.Holder, 1);
-            if (!shortfall.IsAny) break;
+            return null;
         }
 
-        while (shortfall.IsAny)
+        var victims = _set.Choose(UnprotectedFirst(_onNode), UnprotectedFirst(_underLimit), mayViolateBudgets: true);
+        var within = new List<VictimCandidate>();
+        foreach (var victim in victims ?? [])
         {
-            if (lastResort is null || protectedCount == lastResort.Count) return null;
-            victims.Add(lastResort[protectedCount++]);
-            shortfall.Count(victims[^1].Holder, 1);
-        }
-
-        // A later victim can make an earlier one unnecessary. Reprieve the most important first.
-        for (var index = victims.Count - 1; index >= 0; index--)
-        {
-            shortfall.Count(victims[index].Holder, -1);
-            if (shortfall.IsAny)
-            {
-                shortfall.Count(victims[index].Holder, 1);
-                continue;
-            }
-
-            victims.RemoveAt(index);
-            if (index >= chosen.Count) protectedCount--;
+            if (_source.BudgetsAllow(within, victim)) within.Add(victim);
+            else protectedCount++;
         }
 
         return victims;
     }
 
-    /// <summary>A pod's shortfall on one node and against its queue's limits.</summary>
-    private sealed class Shortfall(QueueTree tree, PreemptingPod preemptor)
+    private List<VictimCandidate> UnprotectedFirst(List<VictimCandidate> candidates) =>
+        [.. candidates.OrderBy(candidate => !_source.BudgetsAllow([], candidate))];
+
+    private void Note(Obstacle obstacle)
     {
-        private readonly ImmutableArray<ResourceAmount> _requests = preemptor.Class.Dimensions;
-        private readonly Int128[] _onNode = new Int128[preemptor.Class.Dimensions.Length];
-        private readonly List<(QueueNode Queue, int Resource, Int128 Amount)> _excess =
-            [.. tree.ExcessOf(preemptor.Queue, preemptor.Class.Requests)];
-
-        private readonly List<Int128> _belowLimits = [];
-        private readonly long _gpuMilli = tree.Table.GpuMilliOf(preemptor.Class.Dimensions);
-        private int[] _idleGpus = [];
-
-        /// <summary>Whether the pod would exceed a limit.</summary>
-        public bool IsLimited => _excess.Count > 0;
-
-        public bool IsAny
-        {
-            get
-            {
-                foreach (var amount in _onNode)
-                {
-                    if (amount > 0) return true;
-                }
-
-                foreach (var amount in _belowLimits)
-                {
-                    if (amount > 0) return true;
-                }
-
-                return _gpuMilli > 0 && GpuColumn.UsableOf(_idleGpus, _gpuMilli) < _gpuMilli;
-            }
-        }
-
-        public void Reset(int row)
-        {
-            for (var i = 0; i < _requests.Length; i++)
-            {
-                _onNode[i] = _requests[i].Amount - tree.Table.FreeOf(row, _requests[i].Resource);
-            }
-
-            if (_gpuMilli > 0) _idleGpus = [.. tree.Table.Gpus.IdleOf(row)];
-            _belowLimits.Clear();
-            foreach (var (_, _, amount) in _excess) _belowLimits.Add(amount);
-        }
-
-        /// <param name="sign">1 to preempt the pod, −1 to reprieve it.</param>
-        public void Count<T>(VictimCandidate<T> holder, int sign)
-        {
-            if (_gpuMilli > 0)
-            {
-                GpuColumn.Change(_idleGpus, tree.Table.GpuMilliOf(holder.Class.Requests), holder.Gpus, sign);
-            }
-
-            foreach (var (resource, amount) in holder.Class.Requests)
-            {
-                for (var i = 0; i < _requests.Length; i++)
-                {
-                    if (_requests[i].Resource == resource) _onNode[i] -= sign * (Int128)amount;
-                }
-
-                for (var i = 0; i < _excess.Count; i++)
-                {
-                    if (_excess[i].Resource == tree.Table.RegularOf(resource)
-                        && _excess[i].Queue.Contains(holder.Queue))
-                    {
-                        _belowLimits[i] -= sign * (Int128)amount;
-                    }
-                }
-            }
-        }
+        if (obstacle > Obstacle) Obstacle = obstacle;
     }
 }

@@ -31,10 +31,22 @@ public sealed class QueueNode
         return queue is not null;
     }
 
+    /// <summary>Returns the two siblings at which the paths to this leaf and to another one part.</summary>
+    public (QueueNode Own, QueueNode Other) SidesWith(QueueNode other)
+    {
+        var own = this;
+        while (!own.Parent!.Contains(other)) own = own.Parent;
+        while (other.Parent != own.Parent) other = other.Parent!;
+        return (own, other);
+    }
+
     internal List<QueueNode> Children { get; } = [];
 
     /// <summary>The usage including descendants, indexed by the tree's resource slots.</summary>
     internal Int128[] Used { get; set; } = [];
+
+    /// <summary>The part of <see cref="Used"/> that is terminating or only reserved.</summary>
+    internal Int128[] NotRunning { get; set; } = [];
 
     /// <summary>The requests of the queue's next pod. Default if no pod is pending or none can start.</summary>
     internal ImmutableArray<ResourceAmount> Next { get; set; }

@@ -133,19 +133,21 @@ public sealed class QueueTree
     }
 
     /// <summary>
-    /// Returns whether the queue or an ancestor exceeds its limit for a resource that such a pod requests.
+    /// Returns the highest of the queue and its ancestors that exceeds its limit for a resource that such a pod
+    /// requests, or null.
     /// </summary>
-    public bool IsOverLimit(QueueNode queue, ImmutableArray<ResourceAmount> requests)
+    public QueueNode? FindOverLimit(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
+        QueueNode? highest = null;
         for (var node = queue; node is not null; node = node.Parent)
         {
             foreach (var (resource, limit) in node.Settings.Limit)
             {
-                if (LimitedAmountOf(requests, resource) > 0 && LimitedUsageOf(node, resource) > limit) return true;
+                if (LimitedAmountOf(requests, resource) > 0 && LimitedUsageOf(node, resource) > limit) highest = node;
             }
         }
 
-        return false;
+        return highest;
     }
 
     /// <summary>
@@ -165,28 +167,41 @@ public sealed class QueueTree
         }
     }
 
-    /// <summary>
-    /// Returns the queue or nearest ancestor whose guarantee has room for such a pod, or null. The pod must request at
-    /// least one of the guaranteed resources.
-    /// </summary>
-    /// <param name="isAllocated">Whether the queue's usage already includes the pod.</param>
-    public QueueNode? FindGuarantee(QueueNode? queue, ImmutableArray<ResourceAmount> requests, bool isAllocated = false)
+    /// <summary>Marks a part of a queue's usage as terminating or only reserved.</summary>
+    /// <param name="sign">1 to mark it, or -1 to undo that.</param>
+    public void CountNotRunning(QueueNode queue, string nodeName, ImmutableArray<ResourceAmount> requests, int sign)
     {
-        for (var node = queue; node is not null; node = node.Parent)
+        foreach (var (resource, amount) in requests)
         {
-            var isRequested = false;
-            var fits = true;
-            foreach (var (resource, amount) in node.Settings.Guarantee)
+            if (amount == 0 || _table.IsHostPort(resource)) continue;
+            var onNode = NotRunningOn.GetValueOrDefault((nodeName, resource)) + Math.BigMul(sign, amount);
+            if (onNode == 0) NotRunningOn.Remove((nodeName, resource));
+            else NotRunningOn[(nodeName, resource)] = onNode;
+            var slot = SlotOf(resource);
+            if (slot < 0) slot = AddSlot(resource);
+            for (var node = queue; node is not null; node = node.Parent)
             {
-                if (AmountOf(requests, resource) is not (> 0 and var requested)) continue;
-                isRequested = true;
-                fits &= UsageOf(node, resource) + (isAllocated ? 0 : requested) <= amount;
+                if (node.NotRunning.Length <= slot) node.NotRunning = Longer(node.NotRunning, slot);
+                node.NotRunning[slot] += Math.BigMul(sign, amount);
             }
+        }
+    }
 
-            if (isRequested && fits) return node;
+    /// <summary>Returns the usage that remains after terminating pods have exited, without reservations.</summary>
+    public Int128 RunningOf(QueueNode queue, int resource) =>
+        SlotOf(resource) is var slot and >= 0 && slot < queue.NotRunning.Length
+            ? UsageOf(queue, resource) - queue.NotRunning[slot] : UsageOf(queue, resource);
+
+    /// <summary>Returns the part of <see cref="LimitedUsageOf"/> that <see cref="RunningOf"/> counts.</summary>
+    public Int128 LimitedRunningOf(QueueNode queue, int resource)
+    {
+        Int128 sum = 0;
+        foreach (var column in _resources)
+        {
+            if (_table.RegularOf(column) == resource) sum += RunningOf(queue, column);
         }
 
-        return null;
+        return sum;
     }
 
     /// <summary>Returns the usage of a resource by a queue and its descendants.</summary>
@@ -227,6 +242,12 @@ public sealed class QueueTree
     internal QueueNode Root => _root;
 
     internal NodeTable Table => _table;
+
+    /// <summary>The totals of <see cref="CountNotRunning"/> by node.</summary>
+    internal Dictionary<(string NodeName, int Resource), Int128> NotRunningOn { get; } = [];
+
+    /// <summary>The nodes that hold pods: one for each queue.</summary>
+    internal IReadOnlyCollection<QueueNode> Leaves => _leaves.Values;
 
     private static bool IsInCycle(QueueNode node, int nodeCount)
     {
@@ -443,7 +464,7 @@ public sealed class QueueTree
         return fill < 0 ? 1 : fill;
     }
 
-    private long LimitedAmountOf(ImmutableArray<ResourceAmount> requests, int resource)
+    internal long LimitedAmountOf(ImmutableArray<ResourceAmount> requests, int resource)
     {
         foreach (var request in requests)
         {

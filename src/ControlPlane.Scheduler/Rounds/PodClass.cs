@@ -90,6 +90,35 @@ public sealed class PodClass
         return isPossible;
     }
 
+    /// <summary>Returns whether some node can take such a pod now. If none can, marks the class as such.</summary>
+    public bool FitsSomeNode(NodeTable table)
+    {
+        if (IsKnownUnschedulable(table)) return false;
+        var rows = FeasibleRows(table);
+        for (var row = 0; row < table.RowCount; row++)
+        {
+            if (RowBits.Has(rows, row) && FitsOn(table, row)) return true;
+        }
+
+        MarkUnschedulable(table);
+        return false;
+    }
+
+    /// <summary>Returns whether the inter-pod rules admit such a pod on any eligible node, ignoring capacity.</summary>
+    public bool SatisfiesRulesSomewhere(NodeTable table) =>
+        Affinity.Rules.IsEmpty || FeasibleRows(table).AsSpan().ContainsAnyExcept((byte)0);
+
+    /// <summary>Returns whether the inter-pod rules admit such a pod on a node.</summary>
+    /// <param name="ignored">The classes of pods on that node that do not count, such as the pod itself.</param>
+    public bool SatisfiesRulesOn(int row, IReadOnlyList<PodClass> ignored)
+    {
+        if (Affinity.Rules.IsEmpty) return true;
+        foreach (var pods in ignored.SelectMany(other => other.Affinity.Sets)) pods.Adjust(row, -1);
+        var isAdmitted = Affinity.Rules.All(rule => rule.Admits(row));
+        foreach (var pods in ignored.SelectMany(other => other.Affinity.Sets)) pods.Adjust(row, 1);
+        return isAdmitted;
+    }
+
     /// <summary>Returns whether a node satisfies the class's constraints, ignoring capacity.</summary>
     public bool IsAdmittedBy(NodeTable table, int row) => RowBits.Has(EligibleRows(table), row);
 
@@ -167,7 +196,7 @@ public sealed class PodClass
     internal void ClearUnschedulable() => _unschedulableAt = 0;
 
     /// <summary>Marks the class as unschedulable for the table's current state.</summary>
-    internal void MarkUnschedulable(NodeTable table) => _unschedulableAt = VersionOf(table);
+    public void MarkUnschedulable(NodeTable table) => _unschedulableAt = VersionOf(table);
 
     // The versions only increase, so the sum changes whenever one does.
     private long VersionOf(NodeTable table)

@@ -80,6 +80,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Reserve 100m of CPU and 256Mi of memory on each node for the agent, the ingress proxy and a server",
         check: "Running pods stay, but the replacements of those that fill a node may no longer fit");
 
+    internal static ClusterFeature JobReclaim { get; } = Add(ProductRelease.V04, "job-reclaim",
+        "Do not count a pod that another queue preempts against its Job's backoffLimit",
+        check: "Give a Job that must not run twice `backoffLimit: 0`");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

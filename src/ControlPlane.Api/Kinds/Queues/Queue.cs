@@ -79,7 +79,7 @@ internal sealed record QueueStatus
     /// <summary>The queue's dominant share: the largest fraction of any cluster resource that its pods use.</summary>
     public string? Share { get; init; }
 
-    /// <summary>The share that the queue would have if all pods were rescheduled.</summary>
+    /// <summary>The larger of its guarantee and its equal part, as far as it has pods that can use it.</summary>
     public string? Entitlement { get; init; }
 
     /// <summary>The requests of pods that are pending only because the queue has reached its limit.</summary>

@@ -29,6 +29,10 @@ internal static class NodeConverter
             node.Spec.Unschedulable);
     }
 
+    /// <summary>Returns whether a node is not ready, or unreachable.</summary>
+    public static bool IsLost(NodeAttributes node) =>
+        node.Taints.Any(taint => taint.Key is "node.kubernetes.io/not-ready" or "node.kubernetes.io/unreachable");
+
     public static List<ResourceAmount> AllocatableOf(Node node, NodeTable table) =>
         [.. PodDemand.Read(node.Status.Allocatable ?? node.Status.Capacity)
             .Select(amount => new ResourceAmount(table.ResourceId(amount.Key), amount.Value))];

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Scheduler.Queues;
 
 namespace ControlPlane.Controllers.Scheduling.Preemption;
 
@@ -18,9 +18,7 @@ internal static class GraceCap
             ? Seconds : null;
 
     /// <summary>Returns the terminating borrowers whose grace period a guaranteed pod is waiting out.</summary>
-    /// <param name="starved">See <see cref="VictimSelector.Starved"/>.</param>
-    public static List<(ScheduledPod Borrower, Claimant Claimant)> Overdue(
-        ClusterState state, IReadOnlyList<ScheduledPod> starved)
+    public static List<(ScheduledPod Borrower, Claimant Claimant)> Overdue(ClusterState state)
     {
         if (!(state.IsolatesTenants || state.Reclaims) || state.Terminating.Count == 0) return [];
         var tree = state.Queues.Tree;
@@ -28,25 +26,26 @@ internal static class GraceCap
             && pod.Pod.As<Pod>().Metadata.DeletionGracePeriodSeconds > Seconds
             && tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests, isAllocated: true) is null).ToList();
         if (slow.Count == 0) return [];
-        var nominated = state.InFlight(SchedulingPhase.Nominated).Select(Claimant.Of)
-            .Concat(state.Nominations.All.Select(task => Claimant.Of(state, task))).ToLookup(one => one.NodeName);
+        var nominated = state.InFlight(SchedulingPhase.Nominated)
+            .Select(pod => (Claimant: Claimant.Of(pod), pod.Class))
+            .Concat(state.Nominations.All.Select(task => (Claimant: Claimant.Of(state, task), Class: task.Size)))
+            .ToList();
+        var byNode = nominated.ToLookup(one => one.Claimant.NodeName, one => one.Claimant);
+        var limited = (from one in nominated
+                       where one.Claimant.Queue.Node is not null
+                       let queue = tree.FindOverLimit(one.Claimant.Queue.Node!, one.Class.Requests)
+                       where queue is not null
+                       select (Queue: queue, one.Claimant))
+            .DistinctBy(one => (one.Queue, one.Claimant.Guarantee)).ToList();
         return
         [
             .. from borrower in slow
-               let claimant = nominated[borrower.NodeName].FirstOrDefault(one => MustYield(borrower, one))
-                   ?? starved.Where(pod => IsOutside(borrower.Queue, pod.Guarantee) && Blocks(borrower, pod))
-                       .Select(Claimant.Of).FirstOrDefault()
+               let underLimit = limited.Where(one => one.Queue.Contains(borrower.Queue.Node))
+               let claimant = byNode[borrower.NodeName].Concat(underLimit.Select(one => one.Claimant))
+                   .FirstOrDefault(one => MustYield(borrower, one))
                where claimant is not null
                select (borrower, claimant),
         ];
-
-        // A nominated pod cannot be preempted until it is bound, so the pods that it waits for block its capacity too.
-        bool Blocks(ScheduledPod borrower, ScheduledPod pod) =>
-            tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is var (limited, _)
-                ? limited.Contains(borrower.Queue.Node)
-                : nominated[borrower.NodeName].Any(other => IsOutside(other.Queue, pod.Guarantee))
-                    && state.Nodes.RowOf(borrower.NodeName!) is var row and not BestFit.None
-                    && pod.Class.IsAdmittedBy(state.Nodes, row);
     }
 
     private static bool MustYield(ScheduledPod pod, Claimant claimant) =>

@@ -2,53 +2,47 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Controllers.Scheduling.Status;
+using ControlPlane.Scheduler.Preemption;
 
 namespace ControlPlane.Controllers.Scheduling.Preemption;
 
 /// <summary>
-/// Preempts pods for those that do not fit. Victims are lower-priority pods of the same queue, and pods with which
-/// other queues exceed their share.
+/// Preempts pods for those that do not fit. <see cref="VictimSelector"/> chooses the victims, and this class deletes
+/// them.
 /// </summary>
 internal sealed class Preemptor(ControllerContext context, UnschedulableReporter reports)
 {
-    // Limits victim searches to a tenth of the wall time, regardless of the number of queues and pods.
+    // Limits victim searches to a tenth of the wall time, unless a pass is very slow.
     private const int PauseFactor = 9;
 
+    // A slow pass must not make the next pod wait for seconds.
+    private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
+
     private readonly VictimSelector _selector = new(context.Time);
-    private readonly GangReservation _reservation = new(context.Time);
+    private readonly CapacityReservation _reservation = new(context.Time);
     private long _pausedAt;
     private TimeSpan _pause;
 
     /// <summary>Chooses nodes for the pods that may preempt, and deletes their victims.</summary>
-    /// <returns>Whether any nomination or reservation changed.</returns>
+    /// <returns>Whether any nomination or reservation changed, or some pods have yet to be tried.</returns>
     public async Task<bool> PreemptAsync(ClusterState state, CancellationToken cancellationToken)
     {
         await CapGracePeriodsAsync(state, cancellationToken);
-        if (!state.Waiting.Any() && !state.Demanding.Any()) return false;
+        if (!state.Waiting.Any() && !state.Demanding.Any() && state.Reserving.Count == 0) return false;
         if (context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
         var start = context.Time.GetTimestamp();
-        // Rescinding an offer loses no work, so offered capacity is taken before any pod is preempted.
-        var (evictions, isChanged) = state.Offers.WhileLifted(() =>
-        {
-            var chosen = _selector.Choose(state);
-            return (chosen, chosen.Count > 0
-                || _reservation.Update(state, gang => _selector.TryPreemptFor(state, gang, chosen)));
-        });
-        foreach (var offer in state.InFlight(SchedulingPhase.Nominated)
-            .SelectMany(pod => state.Offers.On(pod.NodeName!)).Where(state.Offers.IsOvercommitted))
-        {
-            state.Offers.End(offer, OfferEnd.Rescinded);
-        }
-
+        var evictions = _selector.Choose(state);
         var tasks = _selector.ChooseForFrameworks(state);
         evictions.AddRange(_selector.ChooseRevocable(state));
-        isChanged |= tasks.Count + evictions.Count > 0;
+        var isChanged = tasks.Count + evictions.Count > 0 || _reservation.Update(state);
         _pausedAt = context.Time.GetTimestamp();
         _pause = context.Time.GetElapsedTime(start, _pausedAt) * PauseFactor;
+        if (_pause > PauseMax) _pause = PauseMax;
         var isDone = true;
         foreach (var eviction in evictions)
         {
@@ -70,13 +64,12 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
 
         // An immediate retry would be rejected again.
         if (!isDone) await Task.Delay(WriteRetry.Interval, context.Time, cancellationToken);
-        return isChanged;
+        return isChanged || _selector.HasMore;
     }
 
     private async Task CapGracePeriodsAsync(ClusterState state, CancellationToken cancellationToken)
     {
-        _selector.Starved.RemoveAll(pod => pod.Phase != SchedulingPhase.Waiting || pod.Queue.Node is null);
-        foreach (var (borrower, claimant) in GraceCap.Overdue(state, _selector.Starved))
+        foreach (var (borrower, claimant) in GraceCap.Overdue(state))
         {
             if (!await DeleteAsync(borrower, GraceCap.Seconds, cancellationToken)) continue;
             borrower.IsGraceCapped = true;
@@ -89,11 +82,8 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     private async Task<bool> EvictAsync(
         ClusterState state, ScheduledPod victim, Claimant claimant, CancellationToken cancellationToken)
     {
-        var (purpose, cause) = victim.Queue == claimant.Queue
-            ? ("a higher priority pod", "")
-            : ($"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"",
-                $": queue \"{victim.Queue.Name}\" uses more than its share, and queue \"{claimant.Queue.Name}\" less");
-        if (victim.Class.IsRevocable) cause = $": it runs on revocable capacity, and {purpose} takes precedence";
+        var purpose = victim.Queue == claimant.Queue
+            ? "a higher priority pod" : $"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"";
         var condition = new JsonObject
         {
             ["type"] = "DisruptionTarget",
@@ -102,7 +92,15 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
             ["message"] = $"default-scheduler: preempting to accommodate {purpose}",
             ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
         };
-        var patch = new JsonObject { ["status"] = new JsonObject { ["conditions"] = new JsonArray(condition) } };
+        var conditions = new JsonArray(condition);
+        if (state.MarksReclaimed && victim.Queue != claimant.Queue)
+        {
+            var reclaimed = condition.DeepClone();
+            reclaimed["type"] = Reclaiming.ReclaimedCondition;
+            conditions.Add(reclaimed);
+        }
+
+        var patch = new JsonObject { ["status"] = new JsonObject { ["conditions"] = conditions } };
         try
         {
             await context.Client.PatchAsync(victim.Pod.Key, "status", PatchKind.StrategicMerge,
@@ -123,8 +121,24 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
             return false;
         }
 
+        var cause = victim.Class.IsRevocable
+            ? $": it runs on revocable capacity, and {purpose} takes precedence" : CauseOf(victim, claimant);
         Record(victim, $"Preempted by {claimant.Kind} {claimant.Id} on node {claimant.NodeName}{cause}");
         return true;
+    }
+
+    private static string CauseOf(ScheduledPod victim, Claimant claimant)
+    {
+        var loser = $"queue \"{victim.Queue.Name}\"";
+        var winner = $"queue \"{claimant.Queue.Name}\"";
+        return victim.Ground switch
+        {
+            Ground.Critical => ": that pod is critical to the cluster",
+            Ground.Guarantee => $": {winner} needs its guaranteed capacity",
+            Ground.Tier => $": {winner} has a higher tier than {loser}",
+            Ground.Share => $": {loser} uses more than its share, and {winner} less",
+            _ => "",
+        };
     }
 
     /// <param name="graceSeconds">Null for the pod's own grace period.</param>

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Kinds.PodDisruptionBudgets;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Preemption;
@@ -14,266 +12,215 @@ namespace ControlPlane.Controllers.Scheduling.Preemption;
 internal sealed record PreemptionDecision(ScheduledPod Pod, string Message, IReadOnlyList<ScheduledPod> Victims);
 
 /// <summary>
-/// Selects preemption victims for pods that do not fit: lower-priority pods of the same queue, and pods with which
-/// other queues exceed their share.
+/// Decides in which order pending pods, gangs and frameworks search for victims, and nominates those that find some.
 /// </summary>
 internal sealed partial class VictimSelector(TimeProvider time)
 {
-    // A search over all nodes takes milliseconds in a large cluster, and a repeat for the same pod class much less. One
-    // pass does the work of at most this many full searches and leaves the rest to the next pass.
-    private const int FullSearchesMax = 20;
-
-    // The minimum cost of a search, in nodes scanned, even if all its results are cached.
-    private const int SearchCostMin = 20;
-
     // A gang needs one search per pod. Larger gangs do not preempt. They reserve capacity as it becomes free.
     private const int GangSizeMax = 200;
 
-    // A queue's entitlement changes with every new pod, so failed searches are retried periodically.
-    private static readonly TimeSpan FailuresLifetime = TimeSpan.FromSeconds(1);
+    // Up to this many nodes, a pod without any claim is searched for anyway, to name the exact obstacle.
+    private const int ExplainedNodesMax = 200;
 
-    private readonly HashSet<ScheduledPod> _victims = [];
+    private readonly PreemptionHistory _history = new();
+    private readonly FailedSizes _failedSizes = new();
+    private readonly long _start = time.GetTimestamp();
+    private readonly Dictionary<PodClass, FitDiagnosis> _explanations = [];
+    private PreemptionPass? _pass;
+    private HashSet<QueueNode?> _offeredTo = [];
+    private bool _takesTurns;
 
-    // Failed searches, cached until a change that could make them succeed.
-    private readonly HashSet<(PodQueue, PodClass, int)> _failures = [];
-    private readonly HashSet<Gang> _failedGangs = [];
-    private long _failuresVersion;
-    private long _failuresSince;
-    private long _scannedCount;
-
-    /// <summary>Whether the last pass stopped before trying every pod.</summary>
+    /// <summary>Whether the last pass stopped before trying everything.</summary>
     public bool HasMore { get; private set; }
 
-    /// <summary>The pods within a guarantee for which the last pass found no node, one for each class.</summary>
-    public List<ScheduledPod> Starved { get; } = [];
+    private PreemptionPass Pass => _pass ?? throw new InvalidOperationException("Call Choose first.");
 
     /// <summary>
-    /// Chooses nodes for the pending pods that may preempt, and nominates them there. Does not delete any pod.
+    /// Starts a pass. Chooses nodes for the pending pods and gangs that may preempt, and nominates them there. Does not
+    /// delete any pod.
     /// </summary>
     public List<PreemptionDecision> Choose(ClusterState state)
     {
-        _victims.RemoveWhere(victim => victim.Phase == SchedulingPhase.Untracked);
-        var evictions = new List<PreemptionDecision>();
-        var explanations = new Dictionary<PodClass, FitDiagnosis>();
-        var shares = new QueueShares(state);
-        _scannedCount = 0;
-        ForgetFailures(state);
-        Starved.Clear();
-        // The production tier first, then the queue with the smallest dominant share.
-        var queues = state.Queues.All.Where(queue => queue.Node is not null && queue.Waiting.Count > 0)
-            .OrderBy(queue => queue.Node!.Tier)
-            .ThenBy(queue => state.Queues.Tree.DominantShareOf(state.Queues.Tree.UsageOf(queue.Node!))).ToList();
-        foreach (var queue in queues)
+        var hasExpired = _history.Advance(time.GetElapsedTime(_start));
+        if (state.Searches.StartPass(state.SearchVersion, hasExpired)) _failedSizes.Clear();
+        _pass = new(state, _history);
+        _explanations.Clear();
+        _offeredTo = [.. state.Offers.All.Select(state.Offers.QueueOf)];
+        _takesTurns = HasMore;
+        HasMore = false;
+        var decisions = new List<PreemptionDecision>();
+        // One pod at a time, so that two queues that reclaim at once do not take from each other.
+        var turns = new PriorityQueue<Queue<(ScheduledPod Pod, SearchRecord Record)>, QueueTurn>();
+        foreach (var queue in state.Queues.All)
         {
-            while (CanSearch(state) && NextOf(state, queue, shares) is var (pod, preemptor))
-            {
-                var eviction = SearchWithinBudget(state, shares, preemptor);
-                // A pod that may only displace revocable pods has no claim to offered capacity.
-                if (eviction is null
-                    || (eviction.Victims.IsEmpty && !preemptor.IsCovered && pod.Priority <= queue.LowestPriority))
-                {
-                    _failures.Add((queue, pod.Class, pod.Priority));
-                    if (pod.Guarantee is not null) Starved.Add(pod);
-                    continue;
-                }
-
-                var message = PendingReason.Of(state, pod, explanations).Text;
-                SetVictims(state, eviction.Victims);
-                state.Nominate(pod, eviction.Row);
-                shares.Replace(eviction.Victims, pod);
-                evictions.Add(new(pod, message, eviction.Victims));
-            }
+            if (queue.Node is not null) Enqueue(UntriedOf(state, queue));
         }
 
-        HasMore = !CanSearch(state);
-        return evictions;
+        while (turns.TryDequeue(out var line, out _))
+        {
+            HasMore = !Pass.CanSearch;
+            if (HasMore) break;
+            var (pod, record) = line.Dequeue();
+            TryPreemptFor(state, pod, record, decisions);
+            Enqueue(line);
+        }
+
+        return decisions;
+
+        void Enqueue(Queue<(ScheduledPod Pod, SearchRecord Record)> line)
+        {
+            while (line.TryPeek(out var next) && HasFailed(state, next.Record)) line.Dequeue();
+            if (line.TryPeek(out var first)) turns.Enqueue(line, TurnOf(state, first.Pod, first.Record));
+        }
+    }
+
+    private static bool HasFailed(ClusterState state, SearchRecord record) => record.FailedIn == state.Searches.Epoch;
+
+    private long TurnOf(SearchRecord record) => _takesTurns ? record.Turn : 0;
+
+    private QueueTurn TurnOf(ClusterState state, ScheduledPod pod, SearchRecord record)
+    {
+        var tree = state.Queues.Tree;
+        var queue = pod.Queue.Node!;
+        var isGuaranteed = tree.FindGuarantee(queue, pod.Class.Requests) is not null;
+        var share = QueueStatuses.ShareOf(state, queue) / queue.Settings.Weight;
+        return new(TurnOf(record), !pod.IsCritical, !isGuaranteed, queue.Tier, share);
+    }
+
+    /// <summary>Returns the pods whose search has not failed since the last change, one for each gang.</summary>
+    private Queue<(ScheduledPod Pod, SearchRecord Record)> UntriedOf(ClusterState state, PodQueue queue)
+    {
+        var holder = state.Reserving.Take(1).Where(pod => pod.Queue == queue);
+        var pods = queue.Waiting.Where(
+            pod => pod.Gang?.StartsWith is not { } gang || (gang.First == pod && gang.IsReady));
+        return new(from pod in pods.Concat(holder)
+                   let record = state.Searches.Use(SearchLog.KeyOf(pod))
+                   where !HasFailed(state, record)
+                   orderby TurnOf(record), pod.Priority descending
+                   select (pod, record));
+    }
+
+    private void TryPreemptFor(
+        ClusterState state, ScheduledPod pod, SearchRecord record, List<PreemptionDecision> decisions)
+    {
+        var lifted = pod.IsReserving && state.Reserving.Count <= GangSizeMax
+            ? LiftedNominations.Of(state, state.Reserving) : null;
+        var failure = pod.Gang?.StartsWith is { } gang
+            ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
+        if (failure is not null && state.Reserving.Count > 0 && failure.Obstacle < Obstacle.Reservation
+            && pod.Gang?.StartsWith is null && ObstacleMessages.IsBlockedByReservation(state, pod))
+        {
+            failure = new(Obstacle.Reservation);
+        }
+
+        if (failure is not null) lifted?.Restore();
+        Record(state, record, failure);
+    }
+
+    /// <param name="failure">Null after a success.</param>
+    private void Record(ClusterState state, SearchRecord record, SearchFailure? failure)
+    {
+        Pass.Commit();
+        if (failure?.Obstacle != record.Obstacle) state.OnObstacleChanged();
+        record.Obstacle = failure?.Obstacle;
+        record.Budget = failure?.Budget;
+        record.Turn = state.Searches.Pass;
+        record.WaitingSince = failure is null ? null : record.WaitingSince ?? state.PlacementCount;
+        if (failure is not null) record.FailedIn = state.Searches.Epoch;
+    }
+
+    /// <returns>Null if the pod was nominated.</returns>
+    private SearchFailure? TryPreemptFor(ClusterState state, ScheduledPod pod, List<PreemptionDecision> decisions)
+    {
+        if (!pod.Class.FitsEmptyNode(state.Nodes)) return new(Obstacle.None);
+        var rule = Pass.RuleFor(pod.AsPreemptor, pod.Class.Requests);
+        var hasClaim = HasClaim(rule, pod.Queue, out var obstacle);
+        if (!hasClaim && state.Nodes.RowCount > ExplainedNodesMax)
+        {
+            return new(pod.Class.SatisfiesRulesSomewhere(state.Nodes) ? obstacle : Obstacle.None);
+        }
+
+        if (hasClaim && _failedSizes.Find(rule.Pod) is { } known) return known;
+        var result = Pass.Search(rule, includesOffers: true);
+        // Without a claim, the round decides who gets the capacity of terminating pods.
+        if (hasClaim && result.Found is not null)
+        {
+            decisions.Add(Nominate(state, pod, result));
+            return null;
+        }
+
+        var failure = new SearchFailure(result.Obstacle, result.Budget);
+        if (hasClaim) _failedSizes.Add(rule.Pod, failure);
+        return failure;
     }
 
     /// <summary>Selects victims for all pods of a gang that must start together, or for none of them.</summary>
-    /// <param name="evictions">Receives the decisions. Must be empty.</param>
-    public bool TryPreemptFor(ClusterState state, Gang gang, List<PreemptionDecision> evictions)
+    private SearchFailure? TryPreemptFor(ClusterState state, Gang gang, List<PreemptionDecision> decisions)
     {
-        if (!_failedGangs.Add(gang)
-            || gang.InitialPods(pod => pod.Pod.As<Pod>().Spec.PreemptionPolicy != "Never") is not var (pods, shape)
+        if (gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes)) is not var (pods, shape)
             || pods.Count > GangSizeMax)
         {
-            return false;
+            return new(Obstacle.None);
         }
 
-        var before = state.Nodes.AvailabilityVersion;
-        var explanations = new Dictionary<PodClass, FitDiagnosis>();
-        QueueShares? shares = null;
-        // Searching every topology domain would take too long.
-        if (shape.TryPlace(index => PreemptFor(pods[index]), UndoLast, triesDomains: false))
+        if (!HasClaim(RuleFor(0), pods[0].Queue, out var obstacle)) return new(obstacle);
+        var before = state.Checkpoint;
+        var marks = new Stack<int>();
+        var failure = new SearchFailure(Obstacle.None);
+        // The domain of the cheapest single victim is usually the best one, but need not have room for all.
+        if (shape.TryPlace(PreemptFor, UndoLast, triesDomains: false)
+            || (pods.Exists(pod => pod.Gang!.SelfAndAncestors.Any(one => one.Together is not null))
+                && shape.TryPlace(PreemptFor, UndoLast)))
         {
-            _failedGangs.Remove(gang);
-            return true;
+            return null;
         }
 
-        state.Nodes.AvailabilityVersion = before;
-        return false;
+        state.Checkpoint = before;
+        return failure;
 
-        bool PreemptFor(ScheduledPod pod)
+        // Which of a composite's groups will start is not known in advance.
+        PreemptionRule RuleFor(int index) => Pass.RuleFor(pods[index].AsPreemptor, PreemptionPass.RequestsOf(
+            pods.Skip(index).TakeWhile(pod => pod.Gang == pods[index].Gang)));
+
+        bool PreemptFor(int index)
         {
-            shares ??= new(state);
-            var preemptor = PreemptorOf(state, shares.Of(pod.Queue)!, pod);
-            if (Search(state, shares, preemptor, out _) is not { } found) return false;
-            evictions.Add(new(pod, PendingReason.Of(state, pod, explanations).Text, found.Victims));
-            SetVictims(state, found.Victims);
-            state.Reserve(pod, found.Row);
-            shares.Replace(found.Victims, pod);
+            var result = Pass.Search(RuleFor(index), includesOffers: true);
+            if (result.Obstacle > failure.Obstacle) failure = new(result.Obstacle, result.Budget);
+            if (result.Found is null) return false;
+            marks.Push(Pass.Mark);
+            decisions.Add(Nominate(state, pods[index], result));
             return true;
         }
 
         void UndoLast()
         {
-            var (pod, _, victims) = evictions[^1];
-            evictions.RemoveAt(evictions.Count - 1);
-            foreach (var victim in victims) state.SetVictim(victim, false);
-            _victims.ExceptWith(victims);
-            state.Release(pod);
-            shares = null;
+            decisions.RemoveAt(decisions.Count - 1);
+            Pass.UndoTo(marks.Pop());
         }
     }
 
-    private bool CanSearch(ClusterState state) =>
-        _scannedCount < (long)FullSearchesMax * Math.Max(SearchCostMin, state.Nodes.RowCount);
-
-    private PreemptionCandidate<ScheduledPod>? SearchWithinBudget(
-        ClusterState state, QueueShares shares, PreemptingPod preemptor)
+    private PreemptionDecision Nominate(ClusterState state, ScheduledPod pod, SearchResult result)
     {
-        var found = Search(state, shares, preemptor, out var count);
-        _scannedCount += Math.Max(SearchCostMin, count);
-        return found;
+        var message = PendingReason.Of(state, pod, _explanations).Text;
+        var victims = Pass.Preempt(result);
+        if (result.Rule.Pod.Class != pod.Class) pod.Queue.ChangeClass(pod, result.Rule.Pod.Class);
+        Pass.Nominate(pod, result);
+        return new(pod, message, victims);
     }
 
-    private void SetVictims(ClusterState state, IReadOnlyList<ScheduledPod> victims)
+    /// <summary>Returns false if a search, which looks at every running pod, certainly finds no victim.</summary>
+    private bool HasClaim(PreemptionRule rule, PodQueue queue, out Obstacle obstacle)
     {
-        foreach (var victim in victims) state.SetVictim(victim, true);
-        _victims.UnionWith(victims);
+        if (rule.HasClaimOnOtherQueues(out obstacle)) return true;
+        if (obstacle == Obstacle.None && queue.Assigned.Count > 0) obstacle = Obstacle.Priority;
+        return rule.Pod.Priority > queue.LowestPriority || _offeredTo.Contains(queue.Node);
     }
 
-    private void ForgetFailures(ClusterState state)
+    /// <summary>The order between queues. The smallest goes first.</summary>
+    private readonly record struct QueueTurn(long Turn, bool IsOrdinary, bool Borrows, QueueTier Tier, double Share)
+        : IComparable<QueueTurn>
     {
-        var version = state.Nodes.AvailabilityVersion + state.Budgets.Version;
-        if (version == _failuresVersion && time.GetElapsedTime(_failuresSince) < FailuresLifetime) return;
-        _failures.Clear();
-        _failedGangs.Clear();
-        _failuresVersion = version;
-        _failuresSince = time.GetTimestamp();
-    }
-
-    /// <summary>Returns the first pending pod of a queue that may preempt and has not been tried.</summary>
-    private (ScheduledPod Pod, PreemptingPod Preemptor)? NextOf(ClusterState state, PodQueue queue, QueueShares shares)
-    {
-        if (queue.Waiting.Count == 0) return null;
-        var displaces = queue.Node!.Tier != QueueTier.Preemptible && state.Queues.Tree.HasRevocableUsage;
-        // Offers can be rescinded, and a guarantee can cap the grace period of terminating pods.
-        var canReclaim = displaces || state.Offers.All.Count > 0
-            || (state.Terminating.Count > 0 && state.HasGuarantee(queue));
-
-        // A lone queue is entitled to the whole cluster. Return early, because the rest scans every running pod.
-        if (!canReclaim && shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority)
-        {
-            return null;
-        }
-
-        var coverage = shares.Of(queue)!;
-        var haveBorrowers = canReclaim || state.Queues.Tree.HasRevocableUsage || shares.HaveBorrowers;
-        foreach (var pod in queue.Waiting)
-        {
-            // Pending pods are sorted by priority.
-            if (!haveBorrowers && pod.Priority <= queue.LowestPriority) return null;
-            if (pod.Gang?.StartsWith is not null || pod.Pod.As<Pod>().Spec.PreemptionPolicy == "Never"
-                || _failures.Contains((queue, pod.Class, pod.Priority)))
-            {
-                continue;
-            }
-
-            var preemptor = PreemptorOf(state, coverage, pod);
-            if (!displaces && !preemptor.IsCovered && pod.Priority <= queue.LowestPriority) continue;
-            // Terminating pods will free capacity under the limit. Wait for them to learn how much more is needed.
-            if (state.Queues.Tree.FindExceededLimit(queue.Node!, pod.Class.Requests) is var (limited, _)
-                && state.Terminating.Any(leaving => limited.Contains(leaving.Queue.Node)))
-            {
-                if (pod.Guarantee is not null && !Starved.Exists(other => other.Class == pod.Class)) Starved.Add(pod);
-                continue;
-            }
-
-            return (pod, preemptor);
-        }
-
-        return null;
-    }
-
-    private static PreemptingPod PreemptorOf(ClusterState state, Coverage<ScheduledPod> coverage, ScheduledPod pod)
-    {
-        var preemptor = coverage.PreemptorOf(pod.Class, pod.Priority);
-        var guarantee = preemptor.IsCovered ? state.GuaranteeOf(pod) : null;
-        pod.Guarantee = guarantee?.Name;
-        return guarantee is null ? preemptor : preemptor with { Guarantee = guarantee };
-    }
-
-    private PreemptionCandidate<ScheduledPod>? Search(
-        ClusterState state, QueueShares shares, PreemptingPod preemptor, out int scannedCount)
-    {
-        var groupVictims = new GroupVictims(preemptor, HolderOf, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any());
-        var found = VictimSearch.Find(state.Queues.Tree, preemptor, HoldersOn,
-            (chosen, next) => next.Class.IsRevocable || AreAllowed(state, groupVictims, chosen, next),
-            shares.Memory, out scannedCount);
-        if (found is null || !found.Victims.Any(groupVictims.Has)) return found;
-        // Capacity is freed on other nodes too, which invalidates the cached results.
-        shares.Memory.Clear();
-        return found with { Victims = [.. found.Victims.SelectMany(groupVictims.With).Distinct()] };
-
-        IEnumerable<VictimCandidate<ScheduledPod>> HoldersOn(int row) =>
-            from other in state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
-            where other.Phase == SchedulingPhase.Bound && (other.IsTerminating || groupVictims.MayPreempt(other))
-            where other.Class.IsRevocable || !preemptor.Class.IsRevocable
-            let companionCount = groupVictims.Has(other) ? other.Gang!.DisruptedWith!.AssignedCount - 1 : 0
-            select HolderOf(other) with { CompanionCount = companionCount };
-
-        VictimCandidate<ScheduledPod> HolderOf(ScheduledPod pod) => new(pod, pod.Class, pod.Queue.Node, pod.Priority,
-            -pod.AssignedAt, !shares.IsShared(pod) || shares.Of(pod.Queue)?.IsBorrowing(pod) == true, pod.IsTerminating)
-        {
-            Gpus = pod.Gpus,
-        };
-    }
-
-    /// <summary>Returns whether the disruption budgets allow a pod to be preempted together with its group.</summary>
-    private bool AreAllowed(ClusterState state, GroupVictims groupVictims, IReadOnlyCollection<ScheduledPod> chosen,
-        ScheduledPod next)
-    {
-        if (!groupVictims.Has(next) && !chosen.Any(groupVictims.Has)) return IsAllowed(state, chosen, next);
-        if (groupVictims.Has(next) && !groupVictims.HaveBudget(next)) return true;
-        var all = chosen.SelectMany(groupVictims.With).ToHashSet();
-        foreach (var pod in groupVictims.With(next))
-        {
-            if (all.Contains(pod)) continue;
-            if (!IsAllowed(state, all, pod)) return false;
-            all.Add(pod);
-        }
-
-        return true;
-    }
-
-    /// <summary>
-    /// Returns whether the disruption budgets allow one more victim in addition to those already chosen.
-    /// </summary>
-    private bool IsAllowed(ClusterState state, IReadOnlyCollection<ScheduledPod> chosen, ScheduledPod next)
-    {
-        foreach (var budget in state.Budgets.Of(next.Pod.As<Pod>()))
-        {
-            if (budget.Status.ObservedGeneration < budget.Metadata.Generation
-                || budget.Status.DisruptionsAllowed <= chosen.Concat(_victims).Count(victim => Covers(budget, victim)))
-            {
-                return false;
-            }
-        }
-
-        return true;
-
-        static bool Covers(PodDisruptionBudget budget, ScheduledPod pod) =>
-            budget.Metadata.Namespace == pod.Pod.Namespace && budget.Covers(pod.Pod.As<Pod>().Metadata.Labels);
+        public int CompareTo(QueueTurn other) => (Turn, IsOrdinary, Borrows, (int)Tier, Share)
+            .CompareTo((other.Turn, other.IsOrdinary, other.Borrows, (int)other.Tier, other.Share));
     }
 }

@@ -32,7 +32,10 @@ internal sealed class ClusterState
     private readonly PodClasses _classes;
     private readonly NodePacking _packing;
     private readonly RoundPlacer _placer;
+    private readonly NotRunningPods _notRunning;
+    private readonly PodNominations _podNominations;
     private long _version;
+    private long _holdersVersion;
     private int _selectionsMax = SpareSelectionsMax;
 
     // All tracked pods by UID. The other collections index the pods on a node (which may not be known yet) and those
@@ -40,7 +43,6 @@ internal sealed class ClusterState
     private readonly Dictionary<string, ScheduledPod> _pods = [];
     private readonly Dictionary<string, HashSet<ScheduledPod>> _podsOn = [];
     private readonly HashSet<ScheduledPod> _inFlight = [];
-    private readonly HashSet<ScheduledPod> _terminating = [];
     private long _lastArrival;
 
     // The version of Volumes at which the pods' volume constraints were last updated.
@@ -60,6 +62,8 @@ internal sealed class ClusterState
         Revocable = new(this);
         _packing = new(Nodes);
         _placer = new(this, _packing);
+        _notRunning = new(Queues);
+        _podNominations = new(this, _placer);
     }
 
     public NodeTable Nodes { get; } = new();
@@ -74,6 +78,23 @@ internal sealed class ClusterState
     /// <summary>Incremented on every change that can affect the status of a queue or a framework.</summary>
     public long Version => _version + Offers.Version;
 
+    /// <summary>Differs after every change that can let a failed victim search succeed.</summary>
+    public object SearchVersion =>
+        (Checkpoint, Nodes.CapacityVersion, Budgets.Version, Offers.Version, Queues.Tree, IsolatesTenants);
+
+    /// <summary>Set it to its earlier value after undoing a trial, so that the trial invalidates no cache.</summary>
+    public (long Availability, long Holders) Checkpoint
+    {
+        get => (Nodes.AvailabilityVersion, _holdersVersion);
+        set
+        {
+            Nodes.AvailabilityVersion = value.Availability;
+            _holdersVersion = value.Holders;
+        }
+    }
+
+    public SearchLog Searches { get; } = new();
+
     public BudgetMap Budgets { get; } = new();
 
     /// <summary>Whether <see cref="ClusterFeature.TenantIsolation"/> is enabled.</summary>
@@ -81,6 +102,9 @@ internal sealed class ClusterState
 
     /// <summary>Whether <see cref="ClusterFeature.Reclaim"/> is enabled.</summary>
     public bool Reclaims { get; private set; }
+
+    /// <summary>Whether <see cref="ClusterFeature.JobReclaim"/> is enabled.</summary>
+    public bool MarksReclaimed { get; private set; }
 
     public RevocablePool Revocable { get; }
 
@@ -97,7 +121,10 @@ internal sealed class ClusterState
     public OfferMap Offers { get; }
 
     /// <summary>The terminating pods that still hold resources on a node.</summary>
-    public IReadOnlyCollection<ScheduledPod> Terminating => _terminating;
+    public IReadOnlyCollection<ScheduledPod> Terminating => _notRunning.Terminating;
+
+    /// <summary>The pods of the current reservation. See <see cref="ScheduledPod.IsReserving"/>.</summary>
+    public IReadOnlyCollection<ScheduledPod> Reserving => _notRunning.Reserving;
 
     /// <summary>The pending pods, queue by queue, in scheduling order.</summary>
     public IEnumerable<ScheduledPod> Waiting => Queues.All.SelectMany(queue => queue.Waiting);
@@ -137,6 +164,7 @@ internal sealed class ClusterState
         IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
         _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
+        MarksReclaimed = ClusterFeature.JobReclaim.IsEnabledIn(view);
         Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
         if (Reclaims != reclaimed) _version++;
     }
@@ -145,9 +173,6 @@ internal sealed class ClusterState
     public QueueNode? GuaranteeOf(ScheduledPod pod) =>
         IsolatesTenants ? Queues.Tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests) : null;
 
-    /// <summary>Returns false if <see cref="GuaranteeOf"/> is null for all pods of a queue.</summary>
-    public bool HasGuarantee(PodQueue queue) => IsolatesTenants && queue.Node?.NearestGuaranteed is not null;
-
     /// <summary>
     /// Recomputes the state that depends on queues, namespaces, claims and inter-pod affinity. Call once after a batch
     /// of changes.
@@ -155,6 +180,7 @@ internal sealed class ClusterState
     public void Refresh()
     {
         Queues.Refresh(_pods.Values);
+        _notRunning.Refresh();
         Frameworks.Refresh();
         Offers.Refresh();
         Nominations.Refresh();
@@ -172,8 +198,14 @@ internal sealed class ClusterState
     public List<ScheduledPod>? Place(int placementsMax) => _placer.Place(placementsMax);
 
     /// <summary>Records the node on which a round has allocated a pod's resources.</summary>
-    public void Assume(ScheduledPod pod, int row) =>
+    public void Assume(ScheduledPod pod, int row)
+    {
+        pod.Queue.LastPlacement = new(++PlacementCount, pod.Class, row);
         Move(pod, SchedulingPhase.Assumed, Nodes.AttributesOf(row)!.Name, isAllocated: true);
+    }
+
+    /// <summary>The number of pods that rounds have placed.</summary>
+    public long PlacementCount { get; private set; }
 
     /// <summary>Returns false if such a pod is known to fit no node, or would exceed its queue's limit.</summary>
     public bool CanTry(PodClass wanted, PodQueue queue) => !wanted.IsKnownUnschedulable(Nodes)
@@ -182,22 +214,34 @@ internal sealed class ClusterState
     /// <summary>Returns the pods that hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> PodsOn(string nodeName) => _podsOn.GetValueOrDefault(nodeName) ?? [];
 
+    /// <summary>Returns whether a pod's node is lost, so that the pod would not exit if it were deleted.</summary>
+    public bool IsStranded(ScheduledPod pod) => Nodes.RowOf(pod.NodeName!) is var row
+        && (row == BestFit.None || NodeConverter.IsLost(Nodes.AttributesOf(row)!));
+
+    /// <summary>Records that a search has found another reason why a pod is pending.</summary>
+    public void OnObstacleChanged() => _version++;
+
     /// <summary>Marks or unmarks a pod as a preemption victim.</summary>
     public void SetVictim(ScheduledPod pod, bool isVictim)
     {
         pod.IsVictim = isVictim;
-        UpdateTerminating(pod);
+        UpdateNotRunning(pod);
     }
 
-    /// <summary>Reserves resources for a pending pod on a node that other pods must leave first.</summary>
-    public void Nominate(ScheduledPod pod, int row) =>
-        Move(pod, SchedulingPhase.Nominated, Nodes.AttributesOf(row)!.Name);
-
-    /// <summary>Reserves resources for a pod until its whole gang fits.</summary>
-    public void Reserve(ScheduledPod pod, int row)
+    /// <summary>Holds resources for a pending pod on a node that other pods must leave first.</summary>
+    /// <param name="isReserving">See <see cref="ScheduledPod.IsReserving"/>.</param>
+    public void Nominate(ScheduledPod pod, int row, bool isReserving = false)
     {
-        Nominate(pod, row);
-        pod.Gang!.StartsWith!.Reserved.Add(pod);
+        pod.IsReserving = isReserving;
+        Move(pod, SchedulingPhase.Nominated, Nodes.AttributesOf(row)!.Name);
+        pod.Gang?.StartsWith?.AddReserved(pod);
+    }
+
+    /// <summary>Assumes a nominated pod on its node, for binding.</summary>
+    public void Promote(ScheduledPod pod)
+    {
+        Move(pod, SchedulingPhase.Assumed, pod.NodeName);
+        _placer.ChoosePorts(pod);
     }
 
     /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
@@ -209,64 +253,14 @@ internal sealed class ClusterState
     /// <summary>Releases a pod's reservation and returns it to pending.</summary>
     public void Release(ScheduledPod pod) => Move(pod, SchedulingPhase.Waiting, null);
 
-    /// <summary>Places the gangs with a reservation that now fit, and returns their pods for binding.</summary>
-    public List<ScheduledPod> PromoteReserved()
-    {
-        var ready = new List<ScheduledPod>();
-        foreach (var gang in Gangs.All)
-        {
-            if (gang.Reserved.Count == 0 || gang.IsUnschedulable(this)) continue;
-            // Retry the whole gang, because capacity may have been freed elsewhere.
-            var before = Nodes.AvailabilityVersion;
-            var places = gang.Reserved.ConvertAll(pod => (Pod: pod, Row: Nodes.RowOf(pod.NodeName!)));
-            Release(gang);
-            if (!gang.IsReady || gang.First!.Queue.Node is not { } queue) continue;
-            if (gang.InitialPods(pod => pod.Class.FitsEmptyNode(Nodes)) is not var (pods, shape)) continue;
-            var line = new QueueBacklog(queue, [.. pods.Select(pod => pod.Class)])
-            {
-                Gangs = new Dictionary<int, GangShape> { [0] = shape },
-            };
-            ready.AddRange(_placer.Place([line], [pods], pods.Count));
-            if (gang.HasStarted || places.Exists(place => place.Row == BestFit.None)) continue;
-            foreach (var (pod, row) in places) Reserve(pod, row);
-            Nodes.AvailabilityVersion = before;
-            gang.MarkUnschedulable(this);
-        }
+    /// <inheritdoc cref="PodNominations.PromoteGangs"/>
+    public List<ScheduledPod> PromoteReserved() => _podNominations.PromoteGangs();
 
-        return ready;
-    }
+    /// <inheritdoc cref="PodNominations.PromotePods"/>
+    public List<ScheduledPod> PromoteNominated() => _podNominations.PromotePods();
 
-    /// <summary>
-    /// Returns the nominated pods whose victims have terminated, for binding. Pods whose nomination can no longer
-    /// succeed return to pending.
-    /// </summary>
-    public List<ScheduledPod> PromoteNominated()
-    {
-        var ready = new List<ScheduledPod>();
-        var nominated = InFlight(SchedulingPhase.Nominated);
-        if (nominated.Exists(pod => pod.Class.IsRevocable)) Revocable.Refresh();
-        foreach (var pod in nominated)
-        {
-            if (pod.Gang?.SelfAndAncestors.Any(gang => gang.Reserved.Count > 0) == true) continue;
-            var row = Nodes.RowOf(pod.NodeName!);
-            var isPossible = row != BestFit.None && pod.Class.IsAdmittedBy(Nodes, row);
-            // The victims may have freed different GPUs than expected.
-            if (isPossible) pod.Gpus = Nodes.ReassignGpus(row, pod.Class.Requests, pod.Gpus);
-            if (isPossible && !pod.Class.IsOvercommitted(Nodes, row)
-                && !(pod.Queue.Node is { } queue && Queues.Tree.IsOverLimit(queue, pod.Class.Requests)))
-            {
-                Move(pod, SchedulingPhase.Assumed, pod.NodeName);
-                _placer.ChoosePorts(pod);
-                ready.Add(pod);
-            }
-            else if (!isPossible || !PodsOn(pod.NodeName!).Any(other => other.IsTerminating))
-            {
-                Move(pod, SchedulingPhase.Waiting, null);
-            }
-        }
-
-        return ready;
-    }
+    /// <inheritdoc cref="PodNominations.Restore"/>
+    public void RestoreNominations() => _podNominations.Restore();
 
     /// <summary>Applies the result of a binding write, unless the watch reported it first.</summary>
     /// <param name="next">
@@ -369,6 +363,7 @@ internal sealed class ClusterState
 
         pod.Class = next;
         if (row != BestFit.None) pod.Allocate(Nodes, row);
+        UpdateNotRunning(pod);
     }
 
     private void UpdateVolumeConstraints(ScheduledPod waiting)
@@ -463,7 +458,7 @@ internal sealed class ClusterState
         var before = pod.Pod.As<Pod>().Metadata;
         var now = item.As<Pod>().Metadata;
         pod.Update(item);
-        UpdateTerminating(pod);
+        UpdateNotRunning(pod);
         // The spec has changed, by a resize or by the binding's ports.
         if (before.Generation != now.Generation || !pod.NewPorts.IsEmpty) Reclassify(pod);
         // Label changes and termination both affect which selections match the pod.
@@ -474,10 +469,9 @@ internal sealed class ClusterState
         }
     }
 
-    private void UpdateTerminating(ScheduledPod pod)
+    private void UpdateNotRunning(ScheduledPod pod)
     {
-        if (pod.NodeName is not null && pod.IsTerminating) _terminating.Add(pod);
-        else _terminating.Remove(pod);
+        if (_notRunning.Update(pod)) _holdersVersion++;
     }
 
     private ScheduledPod New(ResourceObject item, Pod view)
@@ -526,9 +520,10 @@ internal sealed class ClusterState
         var isStable = next is SchedulingPhase.Untracked or SchedulingPhase.Waiting or SchedulingPhase.Bound;
         if (isStable) _inFlight.Remove(pod);
         else _inFlight.Add(pod);
+        if (next != phase && (nodeName ?? before) is not null) _holdersVersion++;
+        UpdateNotRunning(pod);
         if (nodeName == before) return;
 
-        UpdateTerminating(pod);
         if (before is not null)
         {
             _podsOn[before].Remove(pod);

@@ -17,6 +17,7 @@ internal sealed class Gang(ResourceKey key)
     private readonly HashSet<ScheduledPod> _assigned = [];
     private (long Capacity, object Queues) _unschedulableAt;
     private bool _endsTogether;
+    private int _reservedCount;
 
     public ResourceKey Key => key;
 
@@ -97,6 +98,9 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>The pods that hold a reservation until the whole gang fits.</summary>
     public List<ScheduledPod> Reserved { get; } = [];
 
+    /// <summary>Whether no pod has left <see cref="Reserved"/> since the last one was added.</summary>
+    public bool IsFullyReserved => Reserved.Count == _reservedCount && (IsComposite || Reserved.Count >= MinCount);
+
     /// <summary>The sequence number of its last reservation, or 0 if it has had none.</summary>
     public long LastReservation { get; set; }
 
@@ -168,6 +172,12 @@ internal sealed class Gang(ResourceKey key)
         }
 
         ClearUnschedulable();
+    }
+
+    public void AddReserved(ScheduledPod pod)
+    {
+        Reserved.Add(pod);
+        _reservedCount = Reserved.Count;
     }
 
     /// <summary>Records a phase transition of one of this PodGroup's pods.</summary>

@@ -19,7 +19,6 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
     private readonly Dictionary<string, List<HeldOffer>> _byNode = [];
     private readonly Dictionary<HeldOffer, QueueNode?> _charged = [];
     private QueueTree _tree = queues.Tree;
-    private bool _isLifted;
     private int _nameCount;
 
     /// <summary>The time since the scheduling loop started.</summary>
@@ -86,6 +85,15 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
         if (offer.End is not null) return;
         offer.End = end;
         Ended.Add(offer);
+        CountRescinded(offer, 1);
+    }
+
+    /// <summary>Undoes a rescission that has not been written.</summary>
+    public void Reinstate(HeldOffer offer)
+    {
+        CountRescinded(offer, -1);
+        Ended.Remove(offer);
+        offer.End = null;
     }
 
     /// <summary>Frees the resources of a deleted offer. Its tasks must have been applied.</summary>
@@ -96,6 +104,7 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
         _byNode[offer.NodeName].Remove(offer);
         if (_byNode[offer.NodeName].Count == 0) _byNode.Remove(offer.NodeName);
         Deallocate(offer);
+        CountRescinded(offer, -1);
         if (_charged.Remove(offer, out var queue) && queue is not null) _tree.Release(queue, offer.Requests);
         offer.Framework.Remove(offer, Now);
         if (offer.Response?.Tasks != offer.Count) Returning.Add(offer.Framework);
@@ -119,19 +128,6 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
         }
     }
 
-    /// <summary>Runs a search in which offered resources are free on the nodes, but still count for shares.</summary>
-    public T WhileLifted<T>(Func<T> search)
-    {
-        var version = nodes.AvailabilityVersion;
-        foreach (var offer in _offers.Values) Deallocate(offer);
-        nodes.AvailabilityVersion = version;
-        _isLifted = true;
-        var result = search();
-        _isLifted = false;
-        foreach (var offer in _offers.Values) Allocate(offer);
-        return result;
-    }
-
     /// <summary>Returns whether a node has less than nothing left of a resource that an offer includes.</summary>
     public bool IsOvercommitted(HeldOffer offer) => nodes.RowOf(offer.NodeName) is var row and not BestFit.None
         && offer.Requests.Any(request => request.Amount > 0 && nodes.FreeOf(row, request.Resource) < 0);
@@ -147,7 +143,7 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
 
         return _byNode.Where(node => nodes.RowOf(node.Key) is var row and not BestFit.None
                 && wanted.IsAdmittedBy(nodes, row)
-                && Fits(row, node.Value, _isLifted ? 0 : 1) && !Fits(row, node.Value, _isLifted ? -1 : 0))
+                && Fits(row, node.Value, 1) && !Fits(row, node.Value, 0))
             .SelectMany(node => node.Value);
 
         bool Fits(int row, List<HeldOffer> offers, int sign) => wanted.Requests.All(request => request.Amount <=
@@ -178,5 +174,14 @@ internal sealed class OfferMap(NodeTable nodes, QueueMap queues, FrameworkMap fr
     {
         var queue = _charged[offer] = queues.Of(offer.Key.Namespace!).Node;
         if (queue is not null) _tree.Allocate(queue, offer.Requests);
+        CountRescinded(offer, 1);
+    }
+
+    private void CountRescinded(HeldOffer offer, int sign)
+    {
+        if (offer.End == OfferEnd.Rescinded && _charged.GetValueOrDefault(offer) is { } queue)
+        {
+            _tree.CountNotRunning(queue, offer.NodeName, offer.Requests, sign);
+        }
     }
 }

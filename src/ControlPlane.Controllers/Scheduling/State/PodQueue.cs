@@ -1,4 +1,3 @@
-using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 
@@ -34,17 +33,18 @@ internal sealed class PodQueue(string name, QueueNode? node)
     /// </summary>
     public int LowestPriority => _assigned.Max?.Priority ?? int.MaxValue;
 
+    /// <summary>The last of its pods that a round has placed, or null.</summary>
+    public PodPlacement? LastPlacement { get; set; }
+
     /// <summary>The number of pending pods in each class.</summary>
     public IReadOnlyDictionary<PodClass, int> Classes => _classes;
 
     /// <summary>Returns the total requests of the pending pods, by resource.</summary>
-    /// <param name="nodes">If not null, excludes pods that would not fit even on an empty node.</param>
-    public Dictionary<int, Int128> Requested(NodeTable? nodes = null)
+    public Dictionary<int, Int128> Requested()
     {
         var sum = new Dictionary<int, Int128>();
         foreach (var (wanted, count) in _classes)
         {
-            if (nodes is not null && !wanted.FitsEmptyNode(nodes)) continue;
             foreach (var (resource, amount) in wanted.Requests)
             {
                 sum[resource] = sum.GetValueOrDefault(resource) + (count * (Int128)amount);
@@ -85,3 +85,6 @@ internal sealed class PodQueue(string name, QueueNode? node)
         else _classes[pod.Class] = count;
     }
 }
+
+/// <param name="Sequence">The <see cref="ClusterState.PlacementCount"/> after it.</param>
+internal readonly record struct PodPlacement(long Sequence, PodClass Class, int Row);

@@ -70,14 +70,24 @@ internal sealed class RevocablePool(ClusterState state)
         if (_lent.TryGetValue(nodeName, out var known)) return known;
         var cpu = 0L;
         var memory = 0L;
+        var reservedCpu = 0L;
+        var reservedMemory = 0L;
         foreach (var pod in state.PodsOn(nodeName))
         {
+            // A reservation is subtracted from the node's free capacity, but uses none of it.
+            if (pod.IsReserving)
+            {
+                reservedCpu += NodeTable.AmountOf(pod.Class.Requests, NodeTable.CpuResource);
+                reservedMemory += NodeTable.AmountOf(pod.Class.Requests, NodeTable.MemoryResource);
+            }
+
             var view = pod.Pod.As<Pod>();
             if (!view.IsBound || !Reclaiming.Lends(view) || view.Metadata.CreationTimestamp > report.Time) continue;
             cpu += NodeTable.AmountOf(pod.Class.Requests, NodeTable.CpuResource);
             memory += NodeTable.AmountOf(pod.Class.Requests, NodeTable.MemoryResource);
         }
 
-        return _lent[nodeName] = (Math.Min(cpu, report.CpuMilli), Math.Min(memory, report.MemoryBytes));
+        return _lent[nodeName] =
+            (Math.Min(cpu, report.CpuMilli) + reservedCpu, Math.Min(memory, report.MemoryBytes) + reservedMemory);
     }
 }

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.State;
@@ -11,6 +12,9 @@ namespace ControlPlane.Controllers.Scheduling.State;
 /// <summary>The scheduling loop's state for one pod.</summary>
 internal sealed class ScheduledPod
 {
+    // The priority of system-cluster-critical. No other class than system-node-critical is as high.
+    private const int CriticalPriority = 2_000_000_000;
+
     private readonly DateTimeOffset _created;
 
     /// <param name="podClass">The pod's scheduling class.</param>
@@ -48,6 +52,22 @@ internal sealed class ScheduledPod
 
     public int Priority { get; private set; }
 
+    /// <summary>Any team may name a system priority class, so between queues it counts only in kube-system.</summary>
+    public bool IsCritical => Priority >= CriticalPriority && Pod.Namespace == "kube-system";
+
+    /// <summary>The pod as the preemption rule sees it. Its queue must exist.</summary>
+    public PreemptingPod AsPreemptor =>
+        new(Class, Queue.Node!, Priority, IsCritical, Pod.As<Pod>().Spec.PreemptionPolicy != "Never");
+
+    /// <summary>
+    /// Whether it is nominated without victims, and collects capacity as other pods finish. Such a reservation can
+    /// overcommit its node and its queue's limit, and does not delay the pods that are nominated beside it.
+    /// </summary>
+    public bool IsReserving { get; set; }
+
+    /// <summary>The sequence number of its last reservation, or 0 if it has had none.</summary>
+    public long LastReservation { get; set; }
+
     /// <summary>
     /// A sort key for the time of placement (lower is earlier). Set before the pod is assigned a node.
     /// </summary>
@@ -58,6 +78,9 @@ internal sealed class ScheduledPod
 
     /// <summary>Whether the scheduler is preempting it.</summary>
     public bool IsVictim { get; set; }
+
+    /// <summary>If so, the rule that allows it.</summary>
+    public Ground Ground { get; set; }
 
     /// <summary>The name of the queue whose guarantee it claimed in its last victim search, or null.</summary>
     public string? Guarantee { get; set; }
@@ -73,6 +96,15 @@ internal sealed class ScheduledPod
 
     /// <summary>The time at which that message was written.</summary>
     public TimeSpan ReportedAt { get; set; }
+
+    /// <summary>The <see cref="ClusterState.Version"/> for which the reason was last computed.</summary>
+    public long ReportedVersion { get; set; } = -1;
+
+    /// <summary>Whether that reason was computed before the pod's first victim search.</summary>
+    public bool IsReportProvisional { get; set; }
+
+    /// <summary>The resource version from which the scheduler has last cleared its nominated node.</summary>
+    public long NominationClearedAt { get; set; }
 
     /// <summary>How often the server has rejected the pod's binding for another reason than a conflict.</summary>
     public int RejectionCount { get; set; }
@@ -170,6 +202,7 @@ internal sealed class ScheduledPod
         Invariant.That(nodeName is null == next is SchedulingPhase.Untracked or SchedulingPhase.Waiting);
         Phase = next;
         NodeName = nodeName;
+        IsReserving &= next == SchedulingPhase.Nominated;
         if (nodeName is null || next == SchedulingPhase.Bound) NewPorts = [];
     }
 }

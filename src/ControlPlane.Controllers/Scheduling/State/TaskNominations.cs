@@ -64,14 +64,14 @@ internal sealed class TaskNominations(ClusterState state)
             var row = nodes.RowOf(task.NodeName);
             var isPossible = task.Queue is not null && task.Framework.StillWants(task.Size, task.NodeName)
                 && task.Framework.Size.IsAdmittedBy(nodes, row);
-            // The victims may have freed different GPUs than expected.
-            task.Gpus = nodes.ReassignGpus(row, task.Size.Requests, task.Gpus);
-            if (isPossible && !task.Size.IsOvercommitted(nodes, row)
-                && !_tree.IsOverLimit(task.Queue!, task.Size.Requests))
+            var held = new NominatedCapacity(state, task.Size, task.Queue, task.NodeName);
+            var isFree = false;
+            if (isPossible) task.Gpus = held.Check(task.Gpus, out isFree);
+            if (isFree)
             {
                 ready.Add(task);
             }
-            else if (!isPossible || !state.PodsOn(task.NodeName).Any(pod => pod.IsTerminating))
+            else if (!isPossible || !held.IsBeingFreed)
             {
                 Remove(task);
             }

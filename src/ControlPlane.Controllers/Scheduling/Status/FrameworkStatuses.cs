@@ -28,7 +28,7 @@ internal static class FrameworkStatuses
             {
                 ["queue"] = queue.Name,
                 ["state"] = phase,
-                ["share"] = QueueShares.Percent(state.Queues.Tree.DominantShareOf(framework.Used)),
+                ["share"] = QueueStatuses.Percent(state.Queues.Tree.DominantShareOf(framework.Used)),
                 ["offers"] = framework.Offers.Count,
                 ["tasks"] = framework.TaskCount,
             };

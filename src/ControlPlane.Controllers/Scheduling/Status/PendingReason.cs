@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Workloads;
 using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
@@ -13,9 +14,17 @@ internal sealed record PendingReason(string Text, string Advice)
 {
     /// <summary>Explains why a pod could not be placed.</summary>
     /// <param name="explanations">This round's explanations, cached per pod class.</param>
-    /// <param name="shares">Used to report that other queues take precedence. Null omits that part.</param>
+    /// <param name="obstacles">Adds why nothing is preempted for the pod. Null omits that part.</param>
     public static PendingReason Of(ClusterState state, ScheduledPod pod,
-        Dictionary<PodClass, FitDiagnosis> explanations, QueueShares? shares = null)
+        Dictionary<PodClass, FitDiagnosis> explanations, ObstacleMessages? obstacles = null)
+    {
+        var reason = CauseOf(state, pod, explanations);
+        if (obstacles?.Of(pod) is not { } obstacle) return reason;
+        return new($"{reason.Text} {obstacle.Text}", $"{obstacle.Advice} {reason.Advice}".TrimEnd());
+    }
+
+    private static PendingReason CauseOf(
+        ClusterState state, ScheduledPod pod, Dictionary<PodClass, FitDiagnosis> explanations)
     {
         if (pod.Queue.Node is not { } queue)
         {
@@ -24,7 +33,16 @@ internal sealed record PendingReason(string Text, string Advice)
                 $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");
         }
 
-        if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes)) return Of(pod.Gang, gang);
+        if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes))
+        {
+            return Of(state, pod.Gang, gang);
+        }
+
+        if (pod.IsReserving)
+        {
+            return new("no node has enough free capacity.", $"It is reserved on {pod.NodeName} as it becomes free.");
+        }
+
         if (state.Offers.All.Count > 0 && state.Offers.Blocking(pod.Class, queue).FirstOrDefault() is { } offer)
         {
             return new($"the capacity that it needs is offered to framework \"{offer.Framework.Name}\".",
@@ -47,28 +65,12 @@ internal sealed record PendingReason(string Text, string Advice)
             explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));
         }
 
-        var advice = AdviceOf(explanation.Nearest);
-        if (shares?.HasShareWithout(pod) != true) return new($"{explanation}", advice);
-
-        // The percentages change with every pod of any queue, so they belong to the advice.
-        var usage = state.Queues.Tree.UsageOf(queue);
-        foreach (var (part, amount) in pod.Class.Requests) usage[part] = usage.GetValueOrDefault(part) + amount;
-        foreach (var (part, amount) in state.Terminating.Where(other => other.Queue == pod.Queue)
-            .SelectMany(other => other.Class.Requests))
-        {
-            usage[part] = usage.GetValueOrDefault(part) - amount;
-        }
-
-        return new(
-            $"{explanation} With this pod, queue \"{pod.Queue.Name}\" would exceed its fair share of the cluster.",
-            ($"It would have {QueueShares.Percent(state.Queues.Tree.DominantShareOf(usage))}, and its fair share is "
-                + $"{QueueShares.Percent(shares.Entitled.GetValueOrDefault(queue).Share)}; request less, or raise the "
-                + $"queue's weight or guarantee. {advice}").TrimEnd());
+        return new($"{explanation}", AdviceOf(explanation.Nearest));
     }
 
     /// <param name="own">The pod's own group.</param>
     /// <param name="whole">The gang with which the pod starts.</param>
-    private static PendingReason Of(Gang own, Gang whole)
+    private static PendingReason Of(ClusterState state, Gang own, Gang whole)
     {
         if (whole.Group is null) return new($"{whole} does not exist.", "Create it.");
         if (whole.IsInCycle) return new($"{whole} is its own ancestor.", "Recreate it without a parent.");
@@ -81,8 +83,14 @@ internal sealed record PendingReason(string Text, string Advice)
             gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
         if (whole.Reserved.Count == 0 && lacking is not null)
         {
-            var state = lacking.IsComposite ? " with enough pods" : "";
-            return new($"{Start(lacking)} has {lacking.WaitingMemberCount}{state}.", "");
+            var suffix = lacking.IsComposite ? " with enough pods" : "";
+            return new($"{Start(lacking)} has {lacking.WaitingMemberCount}{suffix}.", "");
+        }
+
+        if (LimitOf(state, whole) is { } limited)
+        {
+            return new($"{Start(whole)} that would exceed the limit of queue \"{limited.Name}\".",
+                whole.Reserved.Count > 0 ? "It starts once enough pods under the limit finish." : "Raise the limit.");
         }
 
         var places = own.SelfAndAncestors.Where(gang => gang.Together is not null)
@@ -91,6 +99,22 @@ internal sealed record PendingReason(string Text, string Advice)
             whole.Reserved.Count > 0 ? "Capacity is reserved for it as it becomes free." : "");
 
         static string Start(Gang gang) => $"{gang} must start {gang.MinCount} {gang.Members} at once, and";
+    }
+
+    private static QueueNode? LimitOf(ClusterState state, Gang gang)
+    {
+        var tree = state.Queues.Tree;
+        if (gang.Reserved is [{ Queue.Node: { } reserving } first, ..])
+        {
+            return tree.FindOverLimit(reserving, first.Class.Requests);
+        }
+
+        if (gang.IsComposite || gang.First is not { Queue.Node: { } queue } next) return null;
+        // The pods of a group are usually alike, and adding them up for each of them would be quadratic.
+        var requests = next.Class.Requests.Select(one => one with { Amount = Total(one.Amount) });
+        return tree.FindExceededLimit(queue, [.. requests])?.Queue;
+
+        long Total(long amount) => long.CreateSaturating(Math.BigMul(amount, gang.MinCount));
     }
 
     public override string ToString() => Advice.Length == 0 ? Text : $"{Text} {Advice}";

@@ -1,7 +1,9 @@
+using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
 using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
@@ -43,6 +45,12 @@ internal static class QueueStatuses
             AddUp(waiting, task.Queue, Times(1, task.Size.Requests));
         }
 
+        foreach (var pod in state.Reserving)
+        {
+            AddUp(used, pod.Queue.Node, Times(-1, pod.Class.Requests));
+            AddUp(waiting, pod.Queue.Node, Times(1, pod.Class.Requests));
+        }
+
         foreach (var one in state.Demanding)
         {
             AddUp(waiting, state.Queues.Of(one.Name.Namespace!).Node, Times(one.DemandCount, one.DemandUnit.Requests));
@@ -56,27 +64,62 @@ internal static class QueueStatuses
             {
                 ["used"] = Quantities(state.Nodes, used[node]),
                 ["waiting"] = Quantities(state.Nodes, waiting.GetValueOrDefault(node, [])),
-                ["share"] = QueueShares.Percent(tree.DominantShareOf(tree.UsageOf(node))),
-                ["entitlement"] = QueueShares.Percent(tree.DominantShareOf(entitled.GetValueOrDefault(node, []))),
+                ["share"] = Percent(ShareOf(state, node)),
+                ["entitlement"] = Percent(tree.DominantShareOf(entitled.GetValueOrDefault(node, []))),
             };
             if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
             return status;
         }
     }
 
-    /// <summary>Returns the resources that each queue is entitled to. Queues without demand are absent.</summary>
+    /// <summary>Returns the dominant share of what a queue holds, without a reservation.</summary>
+    internal static double ShareOf(ClusterState state, QueueNode queue)
+    {
+        var usage = state.Queues.Tree.UsageOf(queue);
+        if (queue.Contains(state.Reserving.FirstOrDefault()?.Queue.Node))
+        {
+            foreach (var pod in state.Reserving) Add(usage, Times(-1, pod.Class.Requests));
+        }
+
+        return state.Queues.Tree.DominantShareOf(usage);
+    }
+
+    /// <summary>Returns each queue's <see cref="Entitlement"/>, as far as it has pods that could use it.</summary>
     internal static Dictionary<QueueNode, Amounts> Entitlements(ClusterState state)
     {
-        var shares = new QueueShares(state);
+        var tree = state.Queues.Tree;
+        var entitlement = new Entitlement(tree);
+        var frameworks = state.Demanding.ToLookup(one => state.Queues.Of(one.Name.Namespace!));
         var entitled = new Dictionary<QueueNode, Amounts>();
-        foreach (var (node, (part, _)) in shares.Entitled)
+        foreach (var queue in state.Queues.All)
         {
-            AddUp(entitled, node, shares.Demands[node].Select(amount =>
-                new KeyValuePair<int, Int128>(amount.Key, (Int128)((double)amount.Value * part))));
+            if (queue.Node is not { } node) continue;
+            var demand = tree.UsageOf(node).ToDictionary(one => one.Key, one => tree.RunningOf(node, one.Key));
+            var pending = queue.Waiting.Where(pod => WaitsForOtherQueues(state, pod))
+                .Concat(state.Reserving.Where(pod => pod.Queue == queue));
+            foreach (var (wanted, count) in pending.CountBy(pod => pod.Class))
+            {
+                Add(demand, Times(count, wanted.Requests));
+            }
+
+            foreach (var one in frameworks[queue].Where(one => one.DemandUnit.FitsEmptyNode(state.Nodes)))
+            {
+                Add(demand, Times(one.DemandCount, one.DemandUnit.Requests));
+            }
+
+            AddUp(entitled, node, demand.Where(amount => amount.Value > 0).ToDictionary(amount => amount.Key,
+                amount => Int128.Min(amount.Value, (Int128)entitlement.Of(node, amount.Key))));
         }
 
         return entitled;
     }
+
+    /// <summary>Formats a share as a percentage, such as <c>24.2%</c>.</summary>
+    internal static string Percent(double share) => (share * 100).ToString("0.#", CultureInfo.InvariantCulture) + "%";
+
+    // A larger share would not help a pod that no node admits, or that only its own queue's pods keep waiting.
+    private static bool WaitsForOtherQueues(ClusterState state, ScheduledPod pod) =>
+        state.Searches.Of(pod)?.Obstacle > Obstacle.Priority;
 
     private static IEnumerable<KeyValuePair<int, Int128>> Times(int count, IEnumerable<ResourceAmount> requests) =>
         requests.Select(request => KeyValuePair.Create(request.Resource, count * (Int128)request.Amount));

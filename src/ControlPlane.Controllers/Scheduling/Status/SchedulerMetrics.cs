@@ -50,7 +50,7 @@ internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
         var tree = state.Queues.Tree;
         var entitled = QueueStatuses.Entitlements(state);
         Samples[this] = new(pending,
-            tree.All.ToDictionary(node => node.Name, node => tree.DominantShareOf(tree.UsageOf(node))),
+            tree.All.ToDictionary(node => node.Name, node => QueueStatuses.ShareOf(state, node)),
             tree.All.ToDictionary(
                 node => node.Name, node => tree.DominantShareOf(entitled.GetValueOrDefault(node, []))));
     }

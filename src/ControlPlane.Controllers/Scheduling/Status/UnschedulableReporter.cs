@@ -20,27 +20,48 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     private const int ReportsMax = 100;
     private const int ConcurrencyMax = 8;
 
+    // A diagnosis scans all nodes. One call evaluates about this many, so that it does not delay the next round.
+    private const int DiagnosedNodesMax = 100_000;
+    private const int DiagnosesMax = 20_000;
+
+    // Valid while the state has the search version _diagnosedAt.
+    private readonly Dictionary<PodClass, FitDiagnosis> _explanations = [];
+    private object? _diagnosedAt;
+
     /// <summary>Writes the reasons that have changed.</summary>
     /// <returns>Whether more remain to be written.</returns>
     public async Task<bool> WriteAsync(ClusterState state, CancellationToken cancellationToken)
     {
         var now = context.Time.GetUptime();
-        var explanations = new Dictionary<PodClass, FitDiagnosis>();
+        if (!state.SearchVersion.Equals(_diagnosedAt) || _explanations.Count > DiagnosesMax) _explanations.Clear();
+        _diagnosedAt = state.SearchVersion;
+        var diagnosedCountMax = _explanations.Count + 1 + (DiagnosedNodesMax / (state.Nodes.RowCount + 1));
+        var hasMore = false;
         var due = new List<(ScheduledPod Pod, string Message)>();
-        QueueShares? shares = null;
-        foreach (var pod in state.Waiting.Concat(state.Gangs.All.SelectMany(gang => gang.Reserved)))
+        var obstacles = new ObstacleMessages(state);
+        var reserved = state.Gangs.All.SelectMany(gang => gang.Reserved).Union(state.Reserving);
+        foreach (var pod in state.Waiting.Concat(reserved))
         {
             if (due.Count == ReportsMax) break;
-            if (pod.Reported is not null && now - pod.ReportedAt < Interval) continue;
             // Its namespace is not in the cache yet.
             if (pod.Queue.Name.Length == 0) continue;
-            var reason = PendingReason.Of(state, pod, explanations, shares ??= new(state));
+            var hasLostNomination = HasLostNomination(pod);
+            if (!hasLostNomination && !IsDue(state, pod, now)) continue;
+            if (_explanations.Count >= diagnosedCountMax && !_explanations.ContainsKey(pod.Class))
+            {
+                hasMore = true;
+                continue;
+            }
+
+            var reason = PendingReason.Of(state, pod, _explanations, obstacles);
             // A message written by a previous leader includes the advice, so compare by prefix.
             var isNew = pod.Reported != reason.Text && (pod.ReportedAt != default
                 || pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true);
             pod.Reported = reason.Text;
             pod.ReportedAt = now;
-            if (isNew) due.Add((pod, reason.ToString()));
+            pod.ReportedVersion = state.Version;
+            pod.IsReportProvisional = state.Searches.AwaitsSearch(pod);
+            if (isNew || hasLostNomination) due.Add((pod, reason.ToString()));
         }
 
         var parallel = new ParallelOptions
@@ -52,8 +73,19 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         {
             await ReportAsync(report.Pod, report.Message, null, stop);
         });
-        return due.Count == ReportsMax;
+        return hasMore || due.Count == ReportsMax;
     }
+
+    private static bool IsDue(ClusterState state, ScheduledPod pod, TimeSpan now)
+    {
+        if (pod.Reported is null) return true;
+        var isStale = now - pod.ReportedAt >= Interval && pod.ReportedVersion != state.Version;
+        return (isStale || pod.IsReportProvisional) && !state.Searches.AwaitsSearch(pod);
+    }
+
+    private static bool HasLostNomination(ScheduledPod pod) => (pod.NodeName is null || pod.IsReserving)
+        && pod.NominationClearedAt != pod.Pod.ResourceVersion
+        && !string.IsNullOrEmpty(pod.Pod.As<Pod>().Status.NominatedNodeName);
 
     /// <summary>Reports why one pod is pending.</summary>
     /// <param name="nominatedNode">The node on which it is preempting pods, or null.</param>
@@ -76,6 +108,12 @@ internal sealed class UnschedulableReporter(ControllerContext context)
 
         var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
         if (nominatedNode is not null) status["nominatedNodeName"] = nominatedNode;
+        else if (HasLostNomination(pod))
+        {
+            status["nominatedNodeName"] = null;
+            pod.NominationClearedAt = pod.Pod.ResourceVersion;
+        }
+
         var patch = new JsonObject { ["status"] = status };
         try
         {

@@ -174,7 +174,7 @@ public sealed class ReclaimRuleTests
     {
         var pod = PodOf("a", annotation,
             $"'phase':'Failed','conditions':[{{'type':'DisruptionTarget','status':'{disrupted}'}}]");
-        Assert.Equal(action, PodFailureRules.Evaluate(null, pod).Action);
+        Assert.Equal(action, PodFailureRules.Evaluate(new(), pod).Action);
     }
 
     private static Pod PodOf(string name, string annotation = "", string status = "") => Given.Parse($$"""

@@ -17,7 +17,7 @@ public sealed class GangEvictionTests
     }
 
     [Theory]
-    [InlineData(false, "g-0")]
+    [InlineData(false, "g-1")]
     [InlineData(true, "g-0 g-1")]
     public void A_group_disrupted_as_a_whole_is_preempted_entirely_for_one_pod(bool endsTogether, string expected)
     {

@@ -10,7 +10,7 @@ public sealed class GangTests
 {
     private readonly FakeTimeProvider _time = new();
     private readonly ClusterState _state = new();
-    private readonly GangReservation _reservation;
+    private readonly CapacityReservation _reservation;
 
     public GangTests()
     {
@@ -108,7 +108,7 @@ public sealed class GangTests
         Assert.Equal(2, ReservedCount("g"));
         Add(Given.Pod("small", Given.Requesting("1")));
         Assert.Equal("", PlaceAll());
-        _time.Advance(GangReservation.ReservationTimeout);
+        _time.Advance(CapacityReservation.ReservationTimeout);
         Assert.True(UpdateReservation());
         Assert.Equal("small", PlaceAll());
         Assert.True(UpdateReservation());
@@ -125,8 +125,8 @@ public sealed class GangTests
         Assert.True(UpdateReservation());
         Add(Given.Pod("high", Given.Requesting("3", "'priority':1")));
         Assert.Equal("", PlaceAll());
-        Assert.True(UpdateReservation());
-        Assert.Equal("high", PlaceAll());
+        Assert.Empty(Assert.Single(new VictimSelector(_time).Choose(_state)).Victims);
+        Assert.Equal(["high"], _state.PromoteNominated().Select(pod => pod.Pod.Name));
     }
 
     /// <summary>
@@ -203,7 +203,7 @@ public sealed class GangTests
         {
             new Random(seed).Shuffle(items);
             var state = new ClusterState();
-            var shim = new GangReservation(_time);
+            var shim = new CapacityReservation(_time);
             var running = new List<ScheduledPod>();
             foreach (var item in items.Prepend(Given.Namespace("ns")))
             {
@@ -211,7 +211,7 @@ public sealed class GangTests
                 state.Refresh();
                 running.AddRange(state.PromoteReserved());
                 while (state.Place(1000) is { } placed) running.AddRange(placed);
-                shim.Update(state, _ => false);
+                shim.Update(state);
                 Assert.True(running.Count is 0 or 5, $"seed {seed}: {running.Count} of 5 pods run");
             }
 
@@ -305,7 +305,7 @@ public sealed class GangTests
         _state.Apply(Given.Deleted(pod.Pod));
     }
 
-    private bool UpdateReservation() => _reservation.Update(_state, _ => false);
+    private bool UpdateReservation() => _reservation.Update(_state);
 
     private int ReservedCount(string gang) => _state.Gangs.All.Single(one => one.Name == gang).Reserved.Count;
 

@@ -9,20 +9,18 @@ namespace ControlPlane.Tests.Controllers.Scheduling;
 public sealed partial class SchedulingLoopTests
 {
     [Theory]
-    [InlineData("", "b")]
-    [InlineData("b", "c")]
-    [InlineData("a b c", "b")]
+    [InlineData("", "b", "c")]
+    [InlineData("b", "a", "c")]
+    [InlineData("b c", "a", "c")]
+    [InlineData("a b c", "b", "c")]
     public async Task A_guarantee_prefers_unprotected_borrowers_and_caps_their_grace_period(
-        string kept, string firstVictim)
+        string kept, string one, string other)
     {
-        // Only b and c borrow. Among equals, the first node wins.
+        // Among equals, the youngest goes first.
         Borrow(isIsolated: true, "guarantee", cpu: 4, "a", "b", "c");
         Protect(kept);
         StartWithGoldPods(2);
-        var stopped = await UntilStoppedAsync(count: 2);
-        var first = _api.AttemptedWrites.First(write => write.StartsWith("delete", StringComparison.Ordinal));
-        Assert.Equal(["b 30", "c 30"], stopped);
-        Assert.Contains($"pods/ns/{firstVictim}", first);
+        Assert.Equal([$"{one} 30", $"{other} 30"], await UntilStoppedAsync(count: 2));
     }
 
     [Theory]

@@ -35,7 +35,7 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         _stop.Dispose();
     }
 
-    // The messages are those of a real kube-scheduler, without its sentence about preemption.
+    // The messages are those of a real kube-scheduler, except for the sentence about preemption.
     [Fact]
     public async Task Unschedulable_pods_report_why_and_are_bound_once_they_fit()
     {
@@ -82,6 +82,7 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         Assert.NotEqual((await UntilBound("p1")).Spec.NodeName, (await UntilBound("p2")).Spec.NodeName);
         await UntilRejected("p3",
             "0/2 nodes are available: 2 node(s) didn't have free ports for the requested pod ports. "
+            + "Nothing is preempted: the pods in its way have no lower priority. Raise its priority, or add capacity. "
             + "a has enough capacity but didn't have free ports for the requested pod ports.");
     }
 
@@ -130,7 +131,8 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         for (var pod = 0; pod < 3; pod++) AddPod($"p{pod}", Given.Requesting("1"));
         Start();
         await AdvanceUntil(
-            () => MessageOf(_api.Find<Pod>("ns", "p2")!) == "0/2 nodes are available: 2 Insufficient cpu.");
+            () => MessageOf(_api.Find<Pod>("ns", "p2")!)?.StartsWith("0/2 nodes are available: 2 Insufficient cpu.")
+                == true);
         Assert.Equal(["m", "n"], _api.All<Pod>().Where(pod => pod.IsBound).Select(pod => pod.Spec.NodeName).Order());
     }
 
@@ -227,12 +229,11 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         var web = await _api.Until(
             () => _api.Find<Pod>("shop", "web") is { IsBound: true } bound ? bound : null, "web bound");
         await UntilEvent(last, "Normal", "Preempted", $"Preempted by pod {web.Metadata.Uid} on node n: "
-            + "queue \"development\" uses more than its share, and queue \"production\" less");
-        // Percentages are not rewritten, so those of the pod that was already pending may precede the preemption.
+            + "queue \"production\" has a higher tier than queue \"development\"");
         _api.Create(Pod.Resource, Of("try", Given.PodDocument("late", Given.Requesting("1"))));
         await AdvanceUntil(() => MessageOf(_api.Find<Pod>("try", "late")!)?.EndsWith(
-            "With this pod, queue \"development\" would exceed its fair share of the cluster. It would have 100%, and "
-            + "its fair share is 75%; request less, or raise the queue's weight or guarantee.") == true);
+            "Nothing is preempted: the pods in its way are of a higher tier. "
+            + "Raise the guarantee of queue \"development\".") == true);
         Assert.Equal(4, _api.All<Pod>().Count(pod => pod is { IsBound: true, Metadata.IsBeingDeleted: false }));
     }
 

@@ -4,7 +4,6 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Preemption;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Controllers.Scheduling.Status;
 
@@ -78,73 +77,6 @@ public sealed class SharedSchedulerTests
         Assert.Empty(Place());
         Add(Given.Namespace("ally"));
         Assert.Equal(["later"], Place());
-    }
-
-    [Theory]
-    [InlineData(2, true)]
-    [InlineData(1, false)]
-    public void A_higher_tiers_backlog_does_not_block_a_gang_within_its_guarantee(int cpu, bool isReserved)
-    {
-        Add(Given.Queue("gold", $"{{'guarantee':{{'cpu':'{cpu}'}}}}"));
-        Add(Given.Queue("high", "{'tier':'production'}"));
-        Add(Given.Namespace("ns", "gold"));
-        Add(Given.Namespace("other", "high"));
-        Add(Given.Pod("backlog", Given.Requesting("1"), @namespace: "other"));
-        var reservation = BlockGang();
-        Assert.Equal(isReserved, reservation.Update(_state, _ => false));
-        Assert.False(reservation.Update(_state, _ => false));
-    }
-
-    [Fact]
-    public void Any_pod_within_a_guarantee_releases_a_gangs_reservation()
-    {
-        Add(Given.Queue("gold", "{'guarantee':{'cpu':'2'}}"));
-        Add(Given.Namespace("gold", "gold"));
-        Add(Given.Namespace("other"));
-        Add(Given.Pod("big", Given.Requesting("3"), @namespace: "gold"));
-        var reservation = BlockGang();
-        Assert.True(reservation.Update(_state, _ => false));
-        Add(Given.Pod("small", Given.Requesting("1"), age: 1, @namespace: "gold"));
-        Assert.True(reservation.Update(_state, _ => false));
-        Assert.Empty(_state.InFlight(SchedulingPhase.Nominated));
-    }
-
-    [Fact]
-    public void Whatever_others_demand_their_covered_pods_leave_room_for_a_guarantee()
-    {
-        Isolate();
-        Add(Given.Queue("gold", "{'guarantee':{'cpu':'2'}}"));
-        Add(Given.Queue("high", "{'tier':'production'}"));
-        Add(Given.Namespace("gold", "gold"));
-        Add(Given.Namespace("high", "high"));
-        Add(Given.Pod("guaranteed", Given.Requesting("2"), @namespace: "gold"));
-        var random = new Random(1);
-        var teams = new[] { "ns", "high", "gold" };
-        for (var round = 0; round < 200; round++)
-        {
-            var pods = Enumerable.Range(0, 4 + random.Next(12)).Select(number => Add(Given.Pod($"p{number}",
-                number < 4 ? Given.Requesting("1", "'nodeName':'n'")
-                    : Given.Requesting($"{random.Next(1, 9)}Gi").Replace("cpu", "memory"),
-                @namespace: teams[random.Next(number < 4 ? 2 : 3)]))).ToList();
-            _state.Refresh();
-            var shares = new QueueShares(_state);
-            var gold = _state.Waiting.Single(pod => pod.Pod.Name == "guaranteed");
-            Assert.True(shares.Of(gold.Queue)!.PreemptorOf(gold.Class, 0).IsCovered);
-            Assert.InRange(_state.PodsOn("n").Count(pod => shares.Of(pod.Queue)!.IsBorrowing(pod)), 2, 4);
-            foreach (var pod in pods) _state.Apply(Given.Deleted(pod));
-        }
-    }
-
-    // The namespace "other" fills the node, and a gang of two CPUs waits.
-    private GangReservation BlockGang()
-    {
-        Isolate();
-        Add(Given.Pod("full", Given.Requesting("4", "'nodeName':'n'"), @namespace: "other"));
-        Add(Given.PodGroup("g", minCount: 2));
-        Add(Given.Pod("g0", Given.Requesting("1", "'schedulingGroup':{'podGroupName':'g'}")));
-        Add(Given.Pod("g1", Given.Requesting("1", "'schedulingGroup':{'podGroupName':'g'}")));
-        Assert.Empty(Place());
-        return new(TimeProvider.System);
     }
 
     private void Isolate() => Add(ConfigMap.Resource, Given.Parse(

@@ -90,20 +90,6 @@ internal sealed class Pool
         return string.Join(' ', order);
     }
 
-    /// <summary>Returns the possibly fractional number of pods that each queue is entitled to, in name order.</summary>
-    /// <param name="demand">The pods that each queue requests. The default is far more than fits.</param>
-    public double[] Entitled(params (string Queue, int Count)[] demand)
-    {
-        const int Many = 1_000_000;
-        var named = demand.ToDictionary(one => one.Queue, one => one.Count);
-        var counts = _pods.ToDictionary(queue => queue.Key, queue => named.GetValueOrDefault(queue.Key, Many));
-        var parts = Entitlement.Of(Tree, _pods.ToDictionary(
-            queue => Tree.Find(queue.Key)!,
-            queue => queue.Value.Requests.Where(request => request.Resource != 2)
-                .ToDictionary(request => request.Resource, request => (Int128)request.Amount * counts[queue.Key])));
-        return [.. _running.Keys.Select(queue => parts.GetValueOrDefault(Tree.Find(queue)!).Part * counts[queue])];
-    }
-
     // Skip the table's third column, which is pods.
     private static ImmutableArray<ResourceAmount> Amounts(long[] amounts) =>
         [.. amounts.Select((amount, index) => new ResourceAmount(index < 2 ? index : index + 1, amount))];

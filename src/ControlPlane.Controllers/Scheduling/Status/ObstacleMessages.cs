@@ -1,0 +1,75 @@
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Preemption;
+
+namespace ControlPlane.Controllers.Scheduling.Status;
+
+/// <summary>Explains why nothing is preempted for pending pods. Valid until the state changes.</summary>
+internal sealed class ObstacleMessages(ClusterState state)
+{
+    // By queue, the ReplicaSets that run pods, by namespace and Deployment.
+    private readonly Dictionary<PodQueue, ILookup<(string?, string), string>> _replicaSets = [];
+
+    /// <summary>Returns null if preemption could not help the pod, or it has not been tried.</summary>
+    public PendingReason? Of(ScheduledPod pod)
+    {
+        if (pod.Gang?.StartsWith?.IsReady == false || pod.NodeName is not null) return null;
+        if (state.Searches.Of(pod) is not { Obstacle: { } obstacle } record) return null;
+        // The limit itself is the cause, unless something protects the pods under it.
+        var isLimited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is not null;
+        if (isLimited && obstacle < Obstacle.Policy) return null;
+        var queue = $"queue \"{pod.Queue.Name}\"";
+        var (cause, cure) = obstacle switch
+        {
+            Obstacle.Priority => ("the pods in its way have no lower priority", "Raise its priority, or add capacity"),
+            Obstacle.Tier => ("the pods in its way are of a higher tier", $"Raise the guarantee of {queue}"),
+            Obstacle.Guarantee => ("the pods in its way use guaranteed capacity", "Add capacity"),
+            Obstacle.Share => ($"with this pod, {queue} would exceed its fair share, or push another below it",
+                "Request less, or raise the queue's guarantee or tier"),
+            Obstacle.Policy => ("its preemptionPolicy is Never", "Use a priority class that preempts"),
+            Obstacle.Reservation when state.Reserving.FirstOrDefault() is { } holder =>
+                ($"the free capacity is reserved for {NameOf(holder)}", "Wait up to five minutes, or add capacity"),
+            Obstacle.Cycle => ("it would repeat a cycle of preemptions between queues", "Wait, or add capacity"),
+            Obstacle.Budget => ($"PodDisruptionBudget \"{record.Budget}\" allows no more disruptions",
+                "Relax that budget, or add capacity"),
+            _ => (null, null),
+        };
+        if (cause is null) return null;
+        var rollout = IsRollingOut(pod) ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
+        return new($"Nothing is preempted: {cause}.", $"{cure}.{rollout}");
+    }
+
+    /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>
+    public static bool IsBlockedByReservation(ClusterState state, ScheduledPod pod)
+    {
+        var nodes = state.Nodes;
+        return state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!)).Any(reserved => reserved.Key >= 0
+            && pod.Class.IsAdmittedBy(nodes, reserved.Key) && pod.Class.Requests.All(request =>
+                request.Amount - nodes.FreeOf(reserved.Key, request.Resource)
+                    <= reserved.Sum(holder => NodeTable.AmountOf(holder.Class.Requests, request.Resource))));
+    }
+
+    private static string NameOf(ScheduledPod holder) =>
+        $"{holder.Gang?.StartsWith?.ToString() ?? $"pod \"{holder.Pod.Name}\""} of queue \"{holder.Queue.Name}\"";
+
+    private bool IsRollingOut(ScheduledPod pod)
+    {
+        if (ReplicaSetOf(pod) is not { } own) return false;
+        if (!_replicaSets.TryGetValue(pod.Queue, out var running))
+        {
+            running = _replicaSets[pod.Queue] = pod.Queue.Assigned.Where(other => !other.IsTerminating)
+                .Select(other => (other.Pod.Namespace, Name: ReplicaSetOf(other))).Where(one => one.Name is not null)
+                .Distinct().ToLookup(one => (one.Namespace, DeploymentOf(one.Name!)), one => one.Name!);
+        }
+
+        return running[(pod.Pod.Namespace, DeploymentOf(own))].Any(name => name != own);
+    }
+
+    private static string? ReplicaSetOf(ScheduledPod pod) =>
+        pod.Pod.As<Pod>().Metadata.ControllerRef is { Kind: "ReplicaSet" } owner ? owner.Name : null;
+
+    // A Deployment names its ReplicaSets after itself and the hash of their template.
+    private static string DeploymentOf(string replicaSet) =>
+        replicaSet.LastIndexOf('-') is var end and > 0 ? replicaSet[..end] : replicaSet;
+}
