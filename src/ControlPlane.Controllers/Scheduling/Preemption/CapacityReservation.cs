@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Columns;
@@ -141,9 +142,19 @@ internal sealed class CapacityReservation(TimeProvider time)
         first.Gang?.StartsWith?.MarkUnschedulable(state);
         return true;
 
-        // Capacity for which other pods are nominated will not become free.
+        // Capacity for which other pods are nominated will not become free either.
         long TakenBy(int row, int resource) => state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
-            .Where(pod => pod.Phase == SchedulingPhase.Nominated)
+            .Where(pod => pod.Phase == SchedulingPhase.Nominated || Outlasts(pod, first))
             .Sum(pod => NodeTable.AmountOf(pod.Class.Requests, resource));
+    }
+
+    /// <summary>
+    /// Returns whether waiting for a pod would keep its node idle for good. Only a gang waits for services to move.
+    /// </summary>
+    private static bool Outlasts(ScheduledPod pod, ScheduledPod waiting)
+    {
+        var view = pod.Pod.As<Pod>();
+        if (pod.IsTerminating || view.Metadata.ControllerRef is not { } owner) return false;
+        return waiting.Gang?.StartsWith is null ? view.Spec.RestartPolicy == "Always" : owner.Kind == "DaemonSet";
     }
 }

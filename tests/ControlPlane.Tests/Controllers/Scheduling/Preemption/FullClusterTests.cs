@@ -155,6 +155,23 @@ public sealed class FullClusterTests : IDisposable
         Assert.Equal(node, Assert.Single(_cluster.Running("large")).Spec.NodeName);
     }
 
+    [Theory]
+    [InlineData("DaemonSet", false)]
+    [InlineData("DaemonSet", true)]
+    [InlineData("ReplicaSet", false)]
+    public async Task Nothing_is_reserved_beside_pods_that_never_finish(string ownerKind, bool isGang)
+    {
+        var service = Web with { IsOwned = true, OwnerKind = ownerKind };
+        for (var node = 0; node < 3; node++) _cluster.Add(service, node: $"n{node}");
+        var whole = Other with { Cpu = 8 };
+        if (isGang) _cluster.AddGang(whole, 2);
+        else _cluster.Add(whole);
+        await _cluster.SettleAsync();
+        await RunAsync(Dev, 5);
+        await RunAsync(Dev, 16);
+        Assert.Equal((21, 0), (Count("dev"), _cluster.State.Reserving.Count));
+    }
+
     [Fact]
     public async Task A_gang_reserves_under_its_queues_limit()
     {

@@ -32,8 +32,10 @@ internal sealed record App(string Name, string Namespace, int Cpu = 1, int Memor
     /// <summary>Whether its pods are in the PodGroup of its name.</summary>
     public bool IsGang { get; init; }
 
-    /// <summary>Whether a ReplicaSet of its name owns its pods.</summary>
+    /// <summary>Whether a controller of its name owns its pods.</summary>
     public bool IsOwned { get; init; }
+
+    public string OwnerKind { get; init; } = "ReplicaSet";
 
     /// <summary>Further fields of the pod's spec.</summary>
     public string More { get; init; } = "";
@@ -47,7 +49,7 @@ internal sealed record App(string Name, string Namespace, int Cpu = 1, int Memor
         if (Selector is var (key, value)) spec += $",'nodeSelector':{{'{key}':'{value}'}}";
         if (IsGang) spec += $",'schedulingGroup':{{'podGroupName':'{Name}'}}";
         if (More.Length > 0) spec += $",{More}";
-        var owners = !IsOwned ? "" : ",'ownerReferences':[{'apiVersion':'apps/v1','kind':'ReplicaSet',"
+        var owners = !IsOwned ? "" : $",'ownerReferences':[{{'apiVersion':'apps/v1','kind':'{OwnerKind}',"
             + $"'name':'{Name}','uid':'{Name}','controller':true}}]";
         return Given.Parse($"{{'metadata':{{'name':'{name}','namespace':'{Namespace}',"
             + $"'labels':{{'app':'{Name}'}}{owners}}},'spec':{{{spec}}}}}");
