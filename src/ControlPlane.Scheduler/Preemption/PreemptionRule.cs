@@ -140,7 +140,13 @@ public sealed class PreemptionRule
     private Obstacle JudgeBetweenQueues(VictimCandidate victim, QueueNode queue)
     {
         var ground = GroundOf(victim);
-        if (ground == Ground.Tier && queue.Tier < Pod.Queue.Tier) return Obstacle.Tier;
+        if (ground == Ground.Tier && queue.Tier < Pod.Queue.Tier)
+        {
+            // The remedy for a tier is a guarantee, which does not help against another guarantee.
+            var isProtected = !Pod.Class.IsRevocable && IsGuaranteed(victim, mustKeepAll: false);
+            return isProtected ? Obstacle.Guarantee : Obstacle.Tier;
+        }
+
         if (!Pod.Class.IsRevocable && IsGuaranteed(victim, mustKeepAll: ground != Ground.Guarantee))
         {
             return Obstacle.Guarantee;

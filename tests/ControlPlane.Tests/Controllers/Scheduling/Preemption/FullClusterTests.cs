@@ -309,6 +309,14 @@ public sealed class FullClusterTests : IDisposable
         Assert.Contains(expected, MessageOf("shop-new"));
     }
 
+    [Fact]
+    public async Task The_message_does_not_advise_a_guarantee_against_guaranteed_pods()
+    {
+        _cluster.Add(Web, 8, "n0");
+        await RunAsync(Dev with { Selector = ("host", "n0") });
+        Assert.Contains("the pods in its way use guaranteed capacity. Add capacity.", MessageOf("dev"));
+    }
+
     [Theory]
     [InlineData("prod", true)]
     [InlineData("dev", false)]
