@@ -77,9 +77,10 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         AddNode("b");
         AddPod("p1", Web);
         AddPod("p2", Web);
-        AddPod("p3", Web);
         Start();
         Assert.NotEqual((await UntilBound("p1")).Spec.NodeName, (await UntilBound("p2")).Spec.NodeName);
+        // A pod is in the way of a victim search only once the scheduler has observed its binding.
+        AddPod("p3", Web);
         await UntilRejected("p3",
             "0/2 nodes are available: 2 node(s) didn't have free ports for the requested pod ports. "
             + "Nothing is preempted: the pods in its way have no lower priority. Raise its priority, or add capacity. "
