@@ -1,4 +1,5 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Conformance.Visitors;
 
@@ -10,8 +11,8 @@ internal sealed class BatchBacklog(VisitedCluster cluster) : IAsyncDisposable
     private const string Job = "/apis/batch/v1/namespaces/batch/jobs/backlog";
     private const string Queues = "/apis/controlplane.dev/v1/queues";
 
-    // More than fit, with the request of a replica.
-    private const int Parallelism = 30;
+    private const int PodsPerNode = 9;
+    private const int Parallelism = (3 * PodsPerNode) + 3;
 
     public static async Task<BatchBacklog> StartAsync(VisitedCluster cluster)
     {
@@ -22,6 +23,11 @@ internal sealed class BatchBacklog(VisitedCluster cluster) : IAsyncDisposable
         await api.PatchAsync("/api/v1/namespaces/default", "metadata: {labels: {controlplane.dev/queue: production}}");
         await api.CreateAsync("/api/v1/namespaces", "metadata: {name: batch, labels: {controlplane.dev/queue: batch}}");
         await cluster.RunAsync("image", "push", "base.tar", "--name", "tools:1", "-n", "batch");
+
+        // Beside a replica, they leave only a few millicores of a node.
+        var node = await api.FindAsync("/api/v1/nodes/host-1");
+        var allocatableMilli = Quantity.Parse(node.Text("status", "allocatable", "cpu")).MilliValue;
+        var requestMilli = (allocatableMilli - VisitedCluster.ReplicaCpuMilli) / PodsPerNode;
 
         // As PID 1, sleep ignores SIGTERM, so a victim takes its whole grace period.
         await api.CreateAsync("/apis/batch/v1/namespaces/batch/jobs", $$"""
@@ -38,7 +44,7 @@ internal sealed class BatchBacklog(VisitedCluster cluster) : IAsyncDisposable
                   - name: main
                     image: controlplane.internal/batch/tools:1
                     command: [sh, -c, "exec sleep $((JOB_COMPLETION_INDEX < 20 ? JOB_COMPLETION_INDEX : 1000))"]
-                    resources: {requests: {cpu: 100m} }
+                    resources: {requests: {cpu: {{requestMilli}}m} }
             """);
         return new(cluster);
     }

@@ -18,6 +18,7 @@ public sealed class VisitedCluster : IAsyncDisposable
 {
     internal const string AppHost = "shop.example";
     internal const string Page = "open\n";
+    internal const int ReplicaCpuMilli = 100;
 
     // Three busy hosts must leave some of two cores to the visitors.
     private const double HostCores = 0.5;
@@ -199,7 +200,8 @@ public sealed class VisitedCluster : IAsyncDisposable
         File.WriteAllText(_scratch["shop/nginx.conf"], NginxSettings);
         var nginx = TestImage.FindBinary("nginx");
         File.WriteAllText(_scratch["shop/Procfile"], $"web: {nginx} -e stderr -c /app/nginx.conf");
-        File.WriteAllText(_scratch["shop/Appfile.yaml"], "processes: {web: {replicas: 3, cpu: 100m}}");
+        File.WriteAllText(
+            _scratch["shop/Appfile.yaml"], $"processes: {{web: {{replicas: 3, cpu: {ReplicaCpuMilli}m}} }}");
         await RunAsync("deploy", "shop", "--from", "base.tar", "--host", AppHost, "--port", "8080");
 
         var deployment = await Api.FindAsync("/apis/apps/v1/namespaces/default/deployments/shop-web");
