@@ -143,7 +143,7 @@ internal static class ImageCommand
         var isEmpty = !Directory.Exists(data) || !Directory.EnumerateFileSystemEntries(data).Any();
         if (Has("agent-id")) return data;
         var ofDev = Path.Combine(data, "agent");
-        if (Directory.Exists(ofDev)) return FindAgentDirectory(terminal, ofDev);
+        if (Directory.Exists(ofDev)) return Has("pki") ? ofDev : FindAgentDirectory(terminal, ofDev);
 
         // Images may be loaded before the agent's first start.
         var hasJoined = Has("kubeconfig") && !Has("pki");

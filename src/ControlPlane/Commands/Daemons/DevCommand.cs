@@ -108,12 +108,16 @@ internal static class DevCommand
             using var traces = TraceExport.Start("controlplane", log);
             await using var server = await ServerHost.StartAsync(settings, log, stop);
             AdminKubeConfig.Write(kubeconfig, [server.Url], server.Identity);
+
+            // A script may run `image load` as soon as the cluster is ready, before the agent has started.
+            var agentDirectory = Path.Combine(directory, "agent");
+            Directory.CreateDirectory(agentDirectory);
             PrintReady(server);
 
             await using var connector = Connect(server, new(AgentOptions.DefaultNodeName), log);
             await using var simulatedConnector =
                 simulatedNodes > 0 ? Connect(server, AgentCommand.SimulatedScope(null), log) : null;
-            var own = connector.Options(Path.Combine(directory, "agent")) with
+            var own = connector.Options(agentDirectory) with
             {
                 Logger = log.For("agent"),
                 HiddenDirectories = [directory],
