@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Yaml;
@@ -7,9 +8,12 @@ using ControlPlane.Tooling.Messages;
 namespace ControlPlane.Tooling.Apps;
 
 /// <summary>The optional file beside the Procfile. It is stored with each release.</summary>
-internal sealed record AppSettings(JsonObject Document)
+internal sealed partial record AppSettings(JsonObject Document)
 {
     public const string FileName = "Appfile.yaml";
+
+    /// <summary>What <see cref="IsAppName"/> accepts, for messages.</summary>
+    public const string NameRule = "at most 32 lowercase letters, digits and hyphens, starting with a letter";
 
     public JsonObject? Of(string process) => Document.Object("processes", process);
 
@@ -28,18 +32,7 @@ internal sealed record AppSettings(JsonObject Document)
     /// <exception cref="CommandException">The file is invalid. The message names the field.</exception>
     public static AppSettings Read(string directory, IEnumerable<string> processes)
     {
-        var path = Path.Combine(directory, FileName);
-        if (!File.Exists(path))
-        {
-            // Ignoring the other spelling would deploy the app without its settings.
-            return !File.Exists(Path.ChangeExtension(path, "yml")) ? new(new JsonObject())
-                : throw new CommandException($"Appfile.yml is not read; rename it to {FileName}");
-        }
-
-        var documents = YamlDocuments.Read(LineFile.ReadBytes(path), FileName);
-        if (documents.Count > 1) throw new CommandException($"{FileName} has several documents; merge them");
-        var root = documents.Count == 0 ? new JsonObject() : documents[0].Root.DeepClone();
-        CheckMap(root, "", ["from", "user", "hosts", "build", "processes"]);
+        var root = ReadRoot(directory);
         CheckMap(root["build"], "build.", ["command", "config", "cache", "cpu", "memory"]);
         CheckMap(root["processes"], "processes.", [.. processes, "run"], hasFields: false);
         foreach (var (name, process) in root.Object("processes") ?? [])
@@ -58,7 +51,41 @@ internal sealed record AppSettings(JsonObject Document)
             }
         }
 
-        return new(root.AsObject());
+        return new(root);
+    }
+
+    /// <summary>Returns the field <c>name</c>, or null. Other fields may be invalid.</summary>
+    /// <exception cref="CommandException">The file is not YAML, or the name is invalid.</exception>
+    public static string? ReadName(string directory)
+    {
+        var name = Parse(directory).At("name");
+        if (name is null) return null;
+        return IsAppName(name.Text()) ? name.Text() : throw Invalid("name", name, NameRule);
+    }
+
+    public static bool IsAppName(string name) => AppName().IsMatch(name);
+
+    private static JsonObject ReadRoot(string directory)
+    {
+        // Ignoring the other spelling would deploy the app without its settings.
+        var path = Path.Combine(directory, FileName);
+        if (!File.Exists(path) && File.Exists(Path.ChangeExtension(path, "yml")))
+        {
+            throw new CommandException($"Appfile.yml is not read; rename it to {FileName}");
+        }
+
+        var root = Parse(directory);
+        CheckMap(root, "", ["name", "from", "user", "hosts", "build", "processes"]);
+        return root.AsObject();
+    }
+
+    private static JsonNode Parse(string directory)
+    {
+        var path = Path.Combine(directory, FileName);
+        if (!File.Exists(path)) return new JsonObject();
+        var documents = YamlDocuments.Read(LineFile.ReadBytes(path), FileName);
+        if (documents.Count > 1) throw new CommandException($"{FileName} has several documents; merge them");
+        return documents.Count == 0 ? new JsonObject() : documents[0].Root.DeepClone();
     }
 
     private static void CheckMap(JsonNode? node, string prefix, string[] keys, bool hasFields = true)
@@ -78,7 +105,10 @@ internal sealed record AppSettings(JsonObject Document)
             {
                 "from" or "command" => (value.TextOrNull() is not null, "a string"),
                 "user" or "replicas" => (value.Number() is >= 0 and <= int.MaxValue, "an integer of 0 or more"),
-                "health" or "path" => (value.Text().StartsWith('/'), "a path that starts with /"),
+                "name" => (IsAppName(value.Text()), NameRule),
+                "health" => (value.Text().StartsWith('/') || value.Flag() == false,
+                    "a path that starts with /, or false"),
+                "path" => (value.Text().StartsWith('/'), "a path that starts with /"),
                 "hosts" or "config" =>
                     (value is JsonArray list && list.All(item => item.Text().Length > 0), "a list of names"),
                 "cpu" => (Quantity.TryParse(value.ToString(), out var cores) && cores >= Quantity.Zero,
@@ -95,4 +125,7 @@ internal sealed record AppSettings(JsonObject Document)
 
     private static CommandException Invalid(string field, JsonNode? value, string expected) =>
         new($"{FileName}: {field} is {Excerpt.Of(Fields.Show(value), 60)}; it must be {expected}");
+
+    [GeneratedRegex(@"^[a-z]([a-z0-9-]{0,30}[a-z0-9])?\z")]
+    private static partial Regex AppName();
 }

@@ -164,7 +164,7 @@ internal sealed class AppCommand(Terminal terminal)
     {
         var app = new Option<string?>("--app", "-a")
         {
-            Description = "Name of the app (default: the current directory's)",
+            Description = "Name of the app (default: the current project's)",
             HelpName = "NAME",
         };
         var timeout = new DurationOption("--timeout", "Time limit for each wait on the cluster", "5m");
@@ -173,10 +173,11 @@ internal sealed class AppCommand(Terminal terminal)
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
         {
-            var name = AppSession.NameOf(parsed.GetValue(app), Environment.CurrentDirectory, app.Name);
             var limit = waits ? timeout.Get(parsed) : TimeSpan.Zero;
             if (waits && limit <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
             using var cluster = options.Connect(parsed, terminal);
+            var name = await AppNames.FindAsync(
+                parsed.GetValue(app), Environment.CurrentDirectory, cluster.Client, cluster.Namespace, stop);
             var store = new AppStore(cluster.Client, cluster.Namespace, name);
             return await handle(new(cluster, store, terminal, limit), parsed, stop);
         });

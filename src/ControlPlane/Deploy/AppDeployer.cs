@@ -30,7 +30,7 @@ internal sealed partial class AppDeployer(DeployRequest request, Terminal termin
     {
         var directory = request.Directory;
         var processes = ReadProcesses(directory);
-        var name = AppSession.NameOf(request.Name, directory, "--name");
+        var name = AppNames.Of(request.Name, directory, "--name");
         var settings = AppSettings.Read(directory, processes.Keys);
         var isDryRun = request.IsDryRun;
         var timeout = request.Timeout;

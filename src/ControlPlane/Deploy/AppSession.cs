@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Cli;
@@ -7,21 +6,12 @@ using ControlPlane.Commands;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using ControlPlane.Tooling.Apps;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Deploy;
 
 /// <summary>A command's access to one app.</summary>
-internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Terminal Terminal, TimeSpan Timeout)
+internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Terminal, TimeSpan Timeout)
 {
-    /// <summary>Returns the given name, or else one derived from the directory's.</summary>
-    public static string NameOf(string? given, string directory, string flag)
-    {
-        var name = given ?? NotInName().Replace(Path.GetFileName(directory).ToLowerInvariant(), "-").Trim('-');
-        return AppName().IsMatch(name) ? name : throw new UsageException($"\"{name}\" cannot be an app's name: "
-            + $"set {flag} to at most 32 lowercase letters, digits and hyphens, starting with a letter");
-    }
-
     public async Task<AppReleaser> ReleaserAsync(CancellationToken stop)
     {
         // Only the server knows the user's name, which the release and its lock record.
@@ -63,10 +53,4 @@ internal sealed partial record AppSession(Cluster Cluster, AppStore Store, Termi
         if (release.Version.HasWeb) await AppUrl.PrintAsync(this, release, stop);
         else Terminal.Out.WriteLine("Deployed. The app has no web process, and so no URL.");
     }
-
-    [GeneratedRegex(@"^[a-z]([a-z0-9-]{0,30}[a-z0-9])?\z")]
-    private static partial Regex AppName();
-
-    [GeneratedRegex("[^a-z0-9]+")]
-    private static partial Regex NotInName();
 }

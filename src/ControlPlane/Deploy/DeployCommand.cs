@@ -17,7 +17,8 @@ internal sealed class DeployCommand(Terminal terminal)
     private readonly Option<string?> _command = Flag("--command", "COMMAND",
         "Shell command of the web process (default: the Procfile's)");
 
-    private readonly Option<string?> _name = Flag("--name", "NAME", "Name of the app (default: the directory's)");
+    private readonly Option<string?> _name = Flag("--name", "NAME",
+        "Name of the app (default: as in Appfile.yaml, or the directory's)");
 
     private readonly Option<string?> _host = Flag("--host", "HOST",
         "Host name of the Ingress (default: as last time, or NAME.localhost)");

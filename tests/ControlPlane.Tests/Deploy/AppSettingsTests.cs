@@ -14,6 +14,8 @@ public sealed class AppSettingsTests : IDisposable
 
     [Theory]
     [InlineData("form: node", "form is unknown")]
+    [InlineData("name: My Shop", "name is \"My Shop\"; it must be at most 32 lowercase")]
+    [InlineData("processes: {web: {health: true}}", "health is true; it must be a path that starts with /, or false")]
     [InlineData("hosts: a.test", "hosts is \"a.test\"; it must be a list")]
     [InlineData("processes: {wbe: {}}", "processes.wbe is unknown; use one of: web")]
     [InlineData("processes: {web: {replicas: -1}}", "processes.web.replicas is -1")]

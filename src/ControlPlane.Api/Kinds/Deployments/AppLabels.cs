@@ -14,4 +14,13 @@ public static class AppLabels
 
     /// <summary>On a ConfigMap, the number of the release that it stores.</summary>
     public const string Release = "controlplane.dev/release";
+
+    /// <summary>On a database's StatefulSet, pod, claim and other objects: <c>postgres</c> or <c>redis</c>.</summary>
+    internal const string Database = "controlplane.dev/database";
+
+    /// <summary>On a database's StatefulSet and claim, the major version that wrote the data.</summary>
+    internal const string DatabaseVersion = "controlplane.dev/database-version";
+
+    /// <summary>On a CronJob and its Jobs and pods, the name of the schedule in <c>Appfile.yaml</c>.</summary>
+    internal const string Schedule = "controlplane.dev/schedule";
 }
