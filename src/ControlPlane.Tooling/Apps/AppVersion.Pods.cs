@@ -1,0 +1,164 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Tooling.Messages;
+
+namespace ControlPlane.Tooling.Apps;
+
+// The pod templates of a version.
+internal sealed partial record AppVersion
+{
+    /// <summary>Returns the template of a pod that runs a shell command once, with the image and config.</summary>
+    /// <param name="process">Names the container, and selects the settings. It need not be in the Procfile.</param>
+    public JsonObject OneOffTemplate(string process, string command)
+    {
+        var oneOff = this with { Processes = new Dictionary<string, string> { [process] = command } };
+        var template = NewTemplate(process);
+        oneOff.SetVersion(template, process);
+
+        // Without this label, no Deployment or Service of the app selects the pod.
+        template.Metadata().ObjectOrNew("labels").Remove(ProcessLabel);
+        template["spec"]!["restartPolicy"] = "Never";
+        return template;
+    }
+
+    /// <summary>Returns a pod that idles for commands to be executed in it, with the settings of a process.</summary>
+    public JsonObject IdlePod(string process, TimeSpan lifetime)
+    {
+        var pod = OneOffTemplate(process, $"sleep {(long)Math.Ceiling(lifetime.TotalSeconds)}");
+        pod["apiVersion"] = "v1";
+        pod["kind"] = "Pod";
+        pod.Metadata()["generateName"] = $"{NameOf(process)}-";
+        return pod;
+    }
+
+    private JsonObject NewTemplate(string process)
+    {
+        var container = new JsonObject { ["name"] = process };
+        if (!IsAdopted) container["resources"] = JsonNode.Parse("""{"requests": {"cpu": "50m", "memory": "64Mi"}}""");
+        if (process == Procfile.Web)
+        {
+            container["readinessProbe"] = JsonNode.Parse("""{"tcpSocket": {"port": "http"}, "periodSeconds": 1}""");
+
+            // Keep serving until the proxies have seen that the pod is terminating.
+            container["lifecycle"] = JsonNode.Parse("""{"preStop": {"sleep": {"seconds": 3}}}""");
+        }
+
+        return new()
+        {
+            ["metadata"] = new JsonObject
+            {
+                ["labels"] = LabelsOf(process),
+                ["annotations"] = new JsonObject { [RuntimeLabels.Runtime] = "images" },
+            },
+
+            // As PID 1, a process without a handler would ignore SIGTERM.
+            ["spec"] = new JsonObject { ["shareProcessNamespace"] = true, ["containers"] = new JsonArray(container) },
+        };
+    }
+
+    private void SetVersion(JsonObject template, string process, JsonObject? oldSettings = null)
+    {
+        var container = template.Items("spec", "containers").FirstOrDefault(one => one.Text("name") == process)
+            ?? throw new CommandException(
+                $"deployment/{NameOf(process)} has no container \"{process}\"; restore that name, or delete it");
+        var annotations = template.Metadata().ObjectOrNew("annotations");
+        annotations[VersionAnnotation] = VersionOf(process);
+        var applied = Settings.Of(process)?.DeepClone().AsObject() ?? [];
+        applied["adopted"] = IsAdopted;
+        annotations[SettingsAnnotation] = applied.ToJsonString();
+        container["image"] = Image;
+        SetConfig(container);
+        SetUser(template.ObjectOrNew("spec"), container);
+        ApplySettings(template.ObjectOrNew("spec"), container, Settings.Of(process), oldSettings);
+        ProcessCommand.Set(container, Processes[process]);
+        if (process != Procfile.Web) return;
+
+        if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
+        else annotations.Remove(DynamicPorts.Annotation);
+        SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
+        SetItem(container, "ports", PortName, "containerPort", Port == 0 ? null : JsonValue.Create(Port));
+    }
+
+    private static JsonObject? AppliedSettingsOf(JsonObject? deployment) => JsonNode.Parse(
+        deployment.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation) ?? "{}") as JsonObject;
+
+    private string ClaimOf(string volume) => $"{Name}.volume-{volume}";
+
+    private void SetConfig(JsonObject container)
+    {
+        var source = container.Items("envFrom").FirstOrDefault(one => one.Text("secretRef", "name") is var name
+            && (name == $"{Name}-env" || name.StartsWith(SnapshotPrefix(Name), StringComparison.Ordinal)));
+
+        // Inserted first, because a later source takes precedence, and the user's own sources should.
+        if (source is null) (container["envFrom"] ??= new JsonArray()).AsArray().Insert(0, source = []);
+        source["secretRef"] =
+            new JsonObject { ["name"] = ConfigSecret ?? $"{Name}-env", ["optional"] = ConfigSecret is null };
+    }
+
+    // The user follows the image, because it owns /app. A container's own runAsUser takes precedence.
+    private void SetUser(JsonObject pod, JsonObject container)
+    {
+        if (UserId is null && IsAdopted) return;
+        var security = pod.ObjectOrNew("securityContext");
+        security["runAsUser"] = UserId;
+        security["runAsNonRoot"] = UserId > 0;
+
+        // With these fields, the pod meets the Pod Security level "restricted".
+        var restricted = JsonNode.Parse("""{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}""");
+        if (UserId > 0)
+        {
+            security["seccompProfile"] ??= new JsonObject { ["type"] = "RuntimeDefault" };
+            container["securityContext"] ??= restricted;
+        }
+        else if (JsonNode.DeepEquals(container["securityContext"], restricted))
+        {
+            container.Remove("securityContext");
+        }
+    }
+
+    // Applies only the settings that differ from the last deploy's, so that a user's edits of the others stay.
+    private void ApplySettings(JsonObject pod, JsonObject container, JsonObject? settings, JsonObject? old)
+    {
+        bool HasChanged(string key) => !JsonNode.DeepEquals(settings.At(key), old.At(key));
+        JsonObject Resources(string kind) => container.ObjectOrNew("resources").ObjectOrNew(kind);
+        if (HasChanged("cpu")) Resources("requests")["cpu"] = settings.At("cpu")?.ToString() ?? "50m";
+        if (HasChanged("memory"))
+        {
+            var memory = settings.At("memory")?.ToString();
+            Resources("requests")["memory"] = memory ?? "64Mi";
+            if (memory is null) Resources("limits").Remove("memory");
+            else Resources("limits")["memory"] = memory;
+        }
+
+        if (HasChanged("health"))
+        {
+            var path = settings.TextOrNull("health");
+            var action = new JsonObject { ["port"] = PortName };
+            if (path is not null) action["path"] = path;
+            container["readinessProbe"] =
+                new JsonObject { [path is null ? "tcpSocket" : "httpGet"] = action, ["periodSeconds"] = 1 };
+        }
+
+        if (!HasChanged("volumes")) return;
+        foreach (var (name, _) in (old.Object("volumes") ?? []).Concat(settings.Object("volumes") ?? []))
+        {
+            var path = settings.TextOrNull("volumes", name, "path");
+            var claim = path is null ? null : new JsonObject { ["claimName"] = ClaimOf(name) };
+            SetItem(pod, "volumes", name, "persistentVolumeClaim", claim);
+            SetItem(container, "volumeMounts", name, "mountPath", path);
+        }
+    }
+
+    /// <summary>Sets a field of a list's named item, or removes the item if the value is null.</summary>
+    public static void SetItem(JsonObject container, string list, string name, string field, JsonNode? value)
+    {
+        var item = container.Items(list).FirstOrDefault(one => one.Text("name") == name);
+        if (value is null) (container[list] as JsonArray)?.Remove(item);
+        else if (item is not null) item[field] = value;
+        else (container[list] ??= new JsonArray()).AsArray().Add(Entry());
+
+        JsonNode Entry() => new JsonObject { ["name"] = name, [field] = value };
+    }
+}
