@@ -38,7 +38,9 @@ internal sealed record AppReleaser(
         var config = await Store.ConfigAsync(target.Version.ConfigSecret, stop);
 
         // The release process is skipped, because what a later one did to the data is never undone.
-        return new(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
+        var request = new ReleaseRequest(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
+        var current = await Store.CurrentAsync(stop);
+        return DatabaseCarryOver.ForRollback(request, current.Version, await Store.ConfigAsync(null, stop));
     }, stop);
 
     /// <param name="prepare">Called with the lock held, so that it sees the result of a concurrent release.</param>
@@ -54,6 +56,7 @@ internal sealed record AppReleaser(
             var request = await prepare();
             var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
             await AppRollout.ValidateAsync(Store, request.Version, stop);
+            request = await DatabaseProvisioner.Of(this, held, request).ProvideAsync(request, current?.Version, stop);
             var version = request.Version with { ConfigSecret = await SnapshotAsync(request.Config, stop) };
             var changesConfig = !JsonNode.DeepEquals(await Store.ConfigAsync(null, stop), request.Config);
             if (changesConfig) await SaveConfigAsync(request.Config, stop, isDryRun: true);
@@ -98,6 +101,7 @@ internal sealed record AppReleaser(
         Out.WriteLine($"Released v{release.Number}");
         await held.ResolveAsync(stop);
         deleted.ForEach(label => Out.WriteLine($"Deleted {label}, whose process is not in the Procfile"));
+        await AppSchedules.SyncAsync(Store, release.Version, Out, stop);
         await PruneAsync(RetainedCount, stop);
         await held.UnlockAsync(stop);
         return release;

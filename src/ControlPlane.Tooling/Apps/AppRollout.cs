@@ -41,6 +41,7 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         }
 
         foreach (var (name, size) in app.Claims) await store.ClaimAsync(name, size, stop, isDryRun: true);
+        await AppSchedules.ValidateAsync(store, app, stop);
         if (!app.HasWeb) return;
         await store.WriteAsync(store.KeyOf(Service.Resource), app.ServiceOf, stop, isDryRun: true);
         var own = await store.WriteAsync(store.KeyOf(IngressView.Resource), existing =>

@@ -15,7 +15,19 @@ internal sealed partial record AppSettings(JsonObject Document)
     /// <summary>What <see cref="IsAppName"/> accepts, for messages.</summary>
     public const string NameRule = "at most 32 lowercase letters, digits and hyphens, starting with a letter";
 
+    /// <summary>Added to a file that has a name: its directory's name, by which a rename is recognized.</summary>
+    public const string DirectoryKey = "directory";
+
     public JsonObject? Of(string process) => Document.Object("processes", process);
+
+    /// <summary>Returns a copy in which a section is replaced, or removed if the new one is empty.</summary>
+    public AppSettings With(string section, JsonObject? content)
+    {
+        var document = Document.DeepClone().AsObject();
+        if (content is { Count: > 0 }) document[section] = content.DeepClone();
+        else document.Remove(section);
+        return new(document);
+    }
 
     /// <summary>Adds the settings of the processes that only the source of a promotion has.</summary>
     public AppSettings WithNewProcessesOf(AppVersion source, AppVersion target)
@@ -34,13 +46,16 @@ internal sealed partial record AppSettings(JsonObject Document)
     {
         var root = ReadRoot(directory);
         CheckMap(root["build"], "build.", ["command", "config", "cache", "cpu", "memory"]);
-        CheckMap(root["processes"], "processes.", [.. processes, "run"], hasFields: false);
+        CheckDatabases(root[AppDatabase.Section]);
+        CheckSchedules(root.Object(AppSchedules.Section), processes);
+        var schedules = (root.Object(AppSchedules.Section) ?? []).Select(schedule => schedule.Key).ToList();
+        CheckMap(root["processes"], "processes.", [.. processes, .. schedules, "run"], hasFields: false);
         foreach (var (name, process) in root.Object("processes") ?? [])
         {
             CheckMap(process, $"processes.{name}.", name switch
             {
                 Procfile.Web => ["cpu", "memory", "volumes", "replicas", "health"],
-                Procfile.Release => ["cpu", "memory", "volumes"],
+                _ when name == Procfile.Release || schedules.Contains(name) => ["cpu", "memory", "volumes"],
                 _ => ["cpu", "memory", "volumes", "replicas"],
             });
             foreach (var (volume, mount) in process.Object("volumes") ?? [])
@@ -51,6 +66,7 @@ internal sealed partial record AppSettings(JsonObject Document)
             }
         }
 
+        if (root["name"] is not null) root[DirectoryKey] = Path.GetFileName(directory);
         return new(root);
     }
 
@@ -75,7 +91,7 @@ internal sealed partial record AppSettings(JsonObject Document)
         }
 
         var root = Parse(directory);
-        CheckMap(root, "", ["name", "from", "user", "hosts", "build", "processes"]);
+        CheckMap(root, "", ["name", "from", "user", "hosts", "build", "processes", "databases", "schedules"]);
         return root.AsObject();
     }
 
@@ -117,7 +133,7 @@ internal sealed partial record AppSettings(JsonObject Document)
                 // 512 and Docker's 512m are valid quantities, but mean 512 bytes and half a byte.
                 "memory" or "size" or "cache" => (Quantity.TryParse(value.ToString(), out var bytes)
                     && (bytes == Quantity.Zero || bytes >= Quantity.Parse("1M")), "at least 1M, such as 512Mi"),
-                _ => (value is JsonObject, "a mapping"),
+                _ => CheckServiceField(key, value) ?? (value is JsonObject, "a mapping"),
             };
             if (!isValid) throw Invalid(prefix + key, value, expected);
         }

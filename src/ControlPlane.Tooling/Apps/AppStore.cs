@@ -1,10 +1,14 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Tooling.Applying;
@@ -25,6 +29,30 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
 
     public async Task<IReadOnlyList<ResourceObject>> ListAsync(ResourceDescriptor resource, CancellationToken stop) =>
         (await Client.ListAsync(resource, new(Namespace, $"{AppVersion.AppLabel}={Name}"), stop)).Items;
+
+    /// <summary>Returns the objects of the kinds that only schedules and databases use.</summary>
+    public async Task<List<ResourceKey>> ServiceKeysAsync(CancellationToken stop)
+    {
+        var keys = new List<ResourceKey>();
+        foreach (var resource in (ResourceDescriptor[])
+            [CronJob.Resource, StatefulSet.Resource, NetworkPolicyView.Resource])
+        {
+            var label = resource == CronJob.Resource ? AppLabels.Schedule : AppLabels.Database;
+            try
+            {
+                var found = await Client.ListAsync(resource, new(Namespace, $"{AppLabels.App}={Name},{label}"), stop);
+                keys.AddRange(found.Items.Select(one => one.Key));
+            }
+            catch (ApiException denied) when (denied.Status.Code == 403)
+            {
+                // A role for apps without schedules and databases need not have these kinds.
+                JsonNode? settings = (await ReleasesAsync(stop)).LastOrDefault()?.Version.Settings.Document;
+                if (settings.Count(AppSchedules.Section) + settings.Count(AppDatabase.Section) > 0) throw;
+            }
+        }
+
+        return keys;
+    }
 
     /// <summary>Returns the retained releases, oldest first.</summary>
     public async Task<List<AppRelease>> ReleasesAsync(CancellationToken stop)

@@ -81,6 +81,8 @@ internal sealed partial record AppVersion(
     /// <summary>Returns the objects of a first deploy.</summary>
     public IEnumerable<JsonObject> NewObjects(TimeSpan timeout)
     {
+        foreach (var part in AppDatabase.AllOf(this).SelectMany(database => database.NewObjects())) yield return part;
+        foreach (var schedule in AppSchedules.NewObjects(this)) yield return schedule;
         if (Processes.ContainsKey(Procfile.Release)) yield return ReleaseJob(timeout);
         foreach (var process in LongRunning) yield return DeploymentOf(process, null);
         if (!HasWeb) yield break;

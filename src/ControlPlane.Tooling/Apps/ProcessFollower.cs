@@ -63,7 +63,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
             if (isDone)
             {
                 string[] lines = isJob
-                    ? [$"{process}: succeeded", .. await ReadLogAsync(worst, process, stop)]
+                    ? [$"{process}: succeeded", .. await ReadLogAsync(releaser, worst, process, stop)]
                     : [$"{process}: {current.As<Deployment>().Replicas} ready"];
                 releaser.Out.WriteLines(lines);
                 return true;
@@ -76,7 +76,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
                 ?? (elapsed > timeout ? $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}" : null);
             if (failure is not null)
             {
-                var log = await ReadLogAsync(worst, process, stop);
+                var log = await ReadLogAsync(releaser, worst, process, stop);
                 if (log.Count > 0) log.Insert(0, $"Last log lines of pod/{worst!.Metadata.Name}:");
                 throw new CommandException($"{process} failed: {failure}", log);
             }
@@ -146,8 +146,9 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
         _ => "it is not ready",
     };
 
-    // Each line is indented.
-    private async Task<List<string>> ReadLogAsync(Pod? pod, string process, CancellationToken stop)
+    /// <summary>Returns the last lines of a container's log, each indented.</summary>
+    public static async Task<List<string>> ReadLogAsync(
+        AppReleaser releaser, Pod? pod, string process, CancellationToken stop)
     {
         if (pod is null || pod.Status.Phase == PodPhase.Pending) return [];
 
@@ -173,7 +174,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
         {
             LogQuery query = new(process, Previous: isPrevious, TailLines: LogLineCount);
             using var log = new StreamReader(
-                await releaser.Logs.OpenAsync(app.Namespace, pod.Metadata.Name, query, stop));
+                await releaser.Logs.OpenAsync(releaser.Store.Namespace, pod.Metadata.Name, query, stop));
             while (await log.ReadLineAsync(stop) is { } line) lines.Add(line);
         }
     }

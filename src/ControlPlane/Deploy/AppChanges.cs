@@ -100,6 +100,9 @@ internal static partial class AppChanges
                 Host = host,
             };
             var config = await target.Store.ConfigAsync(null, stop);
+            version = AppSchedules.ForPromotion(version, source.Version);
+            var replaced = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+            version = DatabaseCarryOver.ForPromotion(version, source.Version, replaced, config, app.Terminal.Out);
             return new(version, config, $"Promote v{source.Number} of {app.Store.Namespace}");
         }, stop);
         await target.AnnounceAsync(release, stop);
@@ -116,7 +119,7 @@ internal static partial class AppChanges
 
         // The lock keeps a concurrent release from recreating objects. Traffic stops first, and the releases go last.
         var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
-        var keys = new List<ResourceKey>();
+        var keys = await store.ServiceKeysAsync(stop);
         foreach (var resource in (ResourceDescriptor[])[IngressView.Resource, Service.Resource, Deployment.Resource,
             Job.Resource, Pod.Resource, PersistentVolumeClaim.Resource, Secret.Resource, ConfigMap.Resource])
         {

@@ -28,6 +28,7 @@ internal sealed class AppCommand(Terminal terminal)
         Logs(),
         Run(),
         Promote(),
+        new DatabaseCommand(terminal, (command, handle) => DefineWithExitCode(command, handle, waits: true)).Build(),
         Prune(),
         Destroy(),
     };
@@ -147,7 +148,7 @@ internal sealed class AppCommand(Terminal terminal)
     private Command Destroy()
     {
         var confirm = new Option<string?>("--confirm") { Description = "The app's name, again", HelpName = "NAME" };
-        return Define(new("destroy", "Delete an app with its config, images and volumes.") { confirm },
+        return Define(new("destroy", "Delete an app with its config, images, volumes and databases.") { confirm },
             (app, parsed, stop) => parsed.GetValue(confirm) == app.Store.Name ? AppChanges.DestroyAsync(app, stop)
                 : throw new UsageException($"this deletes the app's data too; add --confirm {app.Store.Name}"));
     }

@@ -61,7 +61,9 @@ internal sealed partial class AppDeployer(DeployRequest request, Terminal termin
         };
 
         // The release validates again under its lock. This check fails before minutes are spent on a build.
+        if (request.Name is null) await AppNames.RequireNoRenameAsync(store, request.Directory, stop);
         await AppRollout.ValidateAsync(store, app, stop);
+        await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
         if (isDryRun)
         {
             Print(new([.. app.NewObjects(timeout)]), request.OutputFormat);

@@ -1,5 +1,9 @@
+using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Resources;
 using ControlPlane.Tooling.Apps;
 using ControlPlane.Tooling.Messages;
 
@@ -36,6 +40,26 @@ internal static partial class AppNames
         }
 
         return declared ?? Of(null, directory, Flag);
+    }
+
+    /// <summary>Stops the first deploy under a changed name, which would start without the app's data.</summary>
+    public static async Task RequireNoRenameAsync(AppStore store, string directory, CancellationToken stop)
+    {
+        if ((await store.ReleasesAsync(stop)).Count > 0) return;
+        var releases = await store.Client.ListAsync(ConfigMap.Resource, new(store.Namespace, AppRelease.Label), stop);
+        var other = releases.Items.Where(MayBeOfDirectory).Select(one => AppRelease.Of(one).Version)
+            .Where(version => version.Claims.Any() || AppDatabase.AllOf(version).Count > 0)
+            .FirstOrDefault(version => version.Name == DerivedFrom(directory)
+                || version.Settings.Document.Text(AppSettings.DirectoryKey) == Path.GetFileName(directory));
+        if (other is null) return;
+        throw new CommandException($"a directory of this name was deployed as the app \"{other.Name}\", whose data "
+            + $"\"{store.Name}\" would not get. Set `name: {other.Name}` in {AppSettings.FileName}, or add "
+            + $"--name {store.Name} once to create a separate app");
+
+        // A damaged release of an unrelated app must not stop this one.
+        bool MayBeOfDirectory(ResourceObject release) =>
+            release.Name.StartsWith($"{DerivedFrom(directory)}.", StringComparison.Ordinal)
+            || release.Content.Span.IndexOf(Encoding.UTF8.GetBytes(AppSettings.DirectoryKey)) >= 0;
     }
 
     // The directory and its parents up to the project's root, or none if it is not in a project.

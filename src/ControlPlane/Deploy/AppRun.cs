@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using ControlPlane.Tooling.Apps;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Deploy;
@@ -12,7 +13,17 @@ internal static class AppRun
     public static async Task<int> RunAsync(AppSession app, string[] words, CancellationToken stop)
     {
         var version = (await app.Store.CurrentAsync(stop)).Version;
-        var command = words is [var line] ? ["/bin/sh", "-c", version.Processes.GetValueOrDefault(line, line)] : words;
+        var command = words is [var line] ? ["/bin/sh", "-c", CommandOf(line)] : words;
+        return await OnTerminalAsync(app, (pod, openInput, output) =>
+            pod.RunAsync(version.IdlePod("run", Lifetime), command, openInput, output, stop));
+
+        string CommandOf(string name) =>
+            version.Processes.GetValueOrDefault(name) ?? AppSchedules.CommandOf(version, name) ?? name;
+    }
+
+    /// <summary>Connects a command in a pod to this process's streams, and to its terminal if it has one.</summary>
+    public static async Task<int> OnTerminalAsync(AppSession app, Func<OneOffPod, Func<Stream>, Stream, Task<int>> run)
+    {
         var hasTty = !Console.IsInputRedirected && !Console.IsOutputRedirected && !OperatingSystem.IsWindows();
         var pod = new OneOffPod(app.Cluster, app.Store, app.Terminal, app.Timeout)
         {
@@ -26,7 +37,7 @@ internal static class AppRun
         var mode = hasTty ? Stty("-g") : null;
         try
         {
-            return await pod.RunAsync(version.IdlePod("run", Lifetime), command, OpenInput, output, stop);
+            return await run(pod, OpenInput, output);
         }
         finally
         {

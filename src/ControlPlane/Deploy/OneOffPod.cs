@@ -49,6 +49,22 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
                 throw new CommandException($"pod/{key.Name} did not start: {cause}");
             }
 
+            return await ExecAsync(key, container, command, openInput, output, stop);
+        }
+        finally
+        {
+            // Not the caller's token: the pod must also be deleted after Ctrl-C.
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
+            await store.DeleteAsync(key, limit.Token);
+        }
+    }
+
+    /// <summary>Runs a command in a running pod, and returns its exit code.</summary>
+    public async Task<int> ExecAsync(ResourceKey key, string container, string[] command, Func<Stream> openInput,
+        Stream output, CancellationToken stop)
+    {
+        try
+        {
             using var socket = await ConnectAsync(key, container, command, stop);
             var input = openInput();
             var receiving = ReceiveAsync(socket, output, stop);
@@ -61,12 +77,6 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         {
             throw new CommandException($"the connection to pod/{key.Name} failed: {lost.Message} "
                 + "It needs the permission to create pods/exec");
-        }
-        finally
-        {
-            // Not the caller's token: the pod must also be deleted after Ctrl-C.
-            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
-            await store.DeleteAsync(key, limit.Token);
         }
     }
 

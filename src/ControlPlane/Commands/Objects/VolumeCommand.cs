@@ -104,7 +104,8 @@ internal static class VolumeCommand
         });
     }
 
-    private static async Task<JsonObject> LastBackupAsync(Cluster cluster, string claim, CancellationToken stop)
+    /// <summary>Returns the metadata of a claim's last successful VolumeBackup.</summary>
+    public static async Task<JsonObject> LastBackupAsync(Cluster cluster, string claim, CancellationToken stop)
     {
         var lasts = (await cluster.Client.ListAsync(VolumeBackup.Resource, new(cluster.Namespace), stop)).Items
             .Select(item => item.ToDocument())
@@ -146,17 +147,25 @@ internal static class VolumeCommand
             using var cluster = options.Connect(parsed, terminal);
             var spec = new JsonObject { ["claim"] = parsed.GetValue(claim) };
             await complete(spec, cluster, parsed, stop);
-            var document = new JsonObject { ["apiVersion"] = kind().Kind.ApiVersion, ["kind"] = kind().Kind.Kind };
-            document["spec"] = spec;
-            if (parsed.GetValue(name) is { } given) document.Metadata()["name"] = given;
-            else document.Metadata()["generateName"] = $"{spec.Text("claim")}-";
-            var created = await cluster.Client.CreateAsync(
-                kind(), cluster.Namespace, JsonBytes.Of(document), WriteQuery.Default, stop);
-            terminal.Out.WriteLine($"{ObjectLabel.Of(created)} created");
-            await FollowAsync(cluster.Client, created, terminal, stop);
+            await CopyAsync(cluster, kind(), spec, parsed.GetValue(name), terminal, stop);
             return ExitCode.Success;
         });
         return command;
+    }
+
+    /// <summary>Creates a backup, restore or move, and shows its progress until it ends.</summary>
+    /// <param name="name">Null for the claim's, with a random suffix.</param>
+    public static async Task CopyAsync(Cluster cluster, ResourceDescriptor kind, JsonObject spec, string? name,
+        Terminal terminal, CancellationToken stop)
+    {
+        var document = new JsonObject { ["apiVersion"] = kind.Kind.ApiVersion, ["kind"] = kind.Kind.Kind };
+        document["spec"] = spec;
+        if (name is not null) document.Metadata()["name"] = name;
+        else document.Metadata()["generateName"] = $"{spec.Text("claim")}-";
+        var created = await cluster.Client.CreateAsync(
+            kind, cluster.Namespace, JsonBytes.Of(document), WriteQuery.Default, stop);
+        terminal.Out.WriteLine($"{ObjectLabel.Of(created)} created");
+        await FollowAsync(cluster.Client, created, terminal, stop);
     }
 
     private static async Task FollowAsync(

@@ -1,0 +1,59 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Tooling.Apps;
+
+/// <summary>Databases belong to an environment, so a release that is made from another keeps the target's.</summary>
+internal static class DatabaseCarryOver
+{
+    /// <summary>Returns a rollback that has the databases and their URLs of the current release.</summary>
+    /// <param name="currentConfig">Base64 values by name.</param>
+    public static ReleaseRequest ForRollback(ReleaseRequest earlier, AppVersion current, JsonObject currentConfig)
+    {
+        var config = earlier.Config.DeepClone().AsObject();
+        var databases = AppDatabase.AllOf(current);
+        foreach (var variable in databases.Concat(AppDatabase.AllOf(earlier.Version)).Select(one => one.Variable))
+        {
+            if (currentConfig.TextOrNull(variable) is { } url) config[variable] = url;
+        }
+
+        return earlier with { Version = With(earlier.Version, databases), Config = config };
+    }
+
+    /// <summary>Returns the promoted version with the target's databases, and those that only the source has.</summary>
+    /// <param name="target">The target's current version, or null.</param>
+    /// <param name="config">The target's config.</param>
+    public static AppVersion ForPromotion(
+        AppVersion promoted, AppVersion source, AppVersion? target, JsonObject config, TerminalWriter output)
+    {
+        var databases = AppDatabase.AllOf(target);
+        foreach (var offered in AppDatabase.AllOf(source))
+        {
+            var engine = offered.Engine.Name;
+            if (AppDatabase.Find(target, offered.Engine) is { } own)
+            {
+                if (JsonNode.DeepEquals(own.Settings, offered.Settings)) continue;
+                output.WriteLine($"{engine}: {promoted.Namespace} keeps {Fields.Show(own.Settings)}; "
+                    + $"{source.Namespace} has {Fields.Show(offered.Settings)}");
+            }
+            else if (config.ContainsKey(offered.Variable))
+            {
+                output.WriteLine($"{engine}: {promoted.Namespace} keeps its own {offered.Variable}");
+            }
+            else
+            {
+                databases.Add(offered);
+            }
+        }
+
+        return With(promoted, databases);
+    }
+
+    private static AppVersion With(AppVersion version, List<AppDatabase> databases)
+    {
+        var section = new JsonObject();
+        foreach (var database in databases) section[database.Engine.Name] = database.Settings.DeepClone();
+        return version with { Settings = version.Settings.With(AppDatabase.Section, section) };
+    }
+}
