@@ -51,6 +51,11 @@ internal sealed record ImageExecConfig
     [JsonConverter(typeof(KeySetConverter))]
     public ImmutableArray<string> Volumes { get; init => field = value.IsDefault ? [] : value; } = [];
 
+    /// <summary>Such as <c>80/tcp</c>, or <c>80</c>.</summary>
+    [JsonPropertyName("ExposedPorts")]
+    [JsonConverter(typeof(KeySetConverter))]
+    public ImmutableArray<string> ExposedPorts { get; init => field = value.IsDefault ? [] : value; } = [];
+
     [JsonPropertyName("WorkingDir")]
     public string? WorkingDirectory { get; init; }
 

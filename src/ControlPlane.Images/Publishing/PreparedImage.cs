@@ -44,6 +44,16 @@ public sealed class PreparedImage
     /// <summary>The user's name or UID, without the group. Empty if the image sets none.</summary>
     public string User => (ImageConfig.Parse(_config).Program.User ?? "").Split(':')[0];
 
+    internal bool HasEntryPoint => !ImageConfig.Parse(_config).Program.BuildArgv([], []).IsEmpty;
+
+    /// <summary>The TCP ports that the image declares, in ascending order.</summary>
+    internal List<int> ExposedPorts =>
+    [
+        .. ImageConfig.Parse(_config).Program.ExposedPorts
+            .Select(port => ushort.TryParse(port.Replace("/tcp", ""), out var number) ? (int)number : 0)
+            .Where(number => number > 0).Order(),
+    ];
+
     internal byte[] Manifest { get; }
 
     internal ImmutableArray<BlobSource> Blobs { get; }
@@ -75,5 +85,19 @@ public sealed class PreparedImage
         }
 
         return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers.Add(layer.Blob));
+    }
+
+    /// <summary>Returns this image with further environment variables, each as <c>NAME=value</c>.</summary>
+    /// <param name="defaults">Only for names that the image does not set.</param>
+    internal PreparedImage WithVariables(IReadOnlyList<string> defaults, IReadOnlyList<string> overrides)
+    {
+        if (defaults.Count + overrides.Count == 0) return this;
+        static string NameOf(string variable) => variable.Split('=')[0];
+        var own = ImageConfig.Parse(_config).Program.Variables;
+        var kept = own.Where(variable => !overrides.Select(NameOf).Contains(NameOf(variable)));
+        var added = defaults.ExceptBy(own.Select(NameOf), NameOf);
+        var config = JsonNode.Parse(_config, new() { PropertyNameCaseInsensitive = true })!.AsObject();
+        config.ObjectOrNew("config").SetTexts("Env", [.. kept, .. added, .. overrides]);
+        return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers);
     }
 }

@@ -45,7 +45,7 @@ internal sealed partial record AppSettings(JsonObject Document)
     public static AppSettings Read(string directory, IEnumerable<string> processes)
     {
         var root = ReadRoot(directory);
-        CheckMap(root["build"], "build.", ["command", "config", "cache", "cpu", "memory"]);
+        CheckMap(root["build"], "build.", ["command", "dockerfile", "config", "cache", "cpu", "memory"]);
         CheckDatabases(root[AppDatabase.Section]);
         CheckSchedules(root.Object(AppSchedules.Section), processes);
         var schedules = (root.Object(AppSchedules.Section) ?? []).Select(schedule => schedule.Key).ToList();
@@ -119,7 +119,7 @@ internal sealed partial record AppSettings(JsonObject Document)
             if (!hasFields || value is null) continue;
             var (isValid, expected) = key switch
             {
-                "from" or "command" => (value.TextOrNull() is not null, "a string"),
+                "from" or "command" or "dockerfile" => (value.TextOrNull() is not null, "a string"),
                 "user" or "replicas" => (value.Number() is >= 0 and <= int.MaxValue, "an integer of 0 or more"),
                 "name" => (IsAppName(value.Text()), NameRule),
                 "health" => (value.Text().StartsWith('/') || value.Flag() == false,

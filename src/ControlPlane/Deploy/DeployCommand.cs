@@ -12,10 +12,13 @@ internal sealed class DeployCommand(Terminal terminal)
         new("DIR") { Description = "The app's directory", DefaultValueFactory = _ => "." };
 
     private readonly Option<string?> _from = Flag("--from", "IMAGE|FILE",
-        "Base image, or an image archive (default: as last time, or the official image of the command's interpreter)");
+        "Base image, or an image archive (default: as last time, or the official image of the project's language)");
+
+    private readonly Option<string?> _image = Flag("--image", "IMAGE|FILE",
+        "Release this prebuilt image, or image archive, instead of the directory's files");
 
     private readonly Option<string?> _command = Flag("--command", "COMMAND",
-        "Shell command of the web process (default: the Procfile's)");
+        "Shell command of the web process (default: the Procfile's, or the project's usual one)");
 
     private readonly Option<string?> _name = Flag("--name", "NAME",
         "Name of the app (default: as in Appfile.yaml, or the directory's)");
@@ -47,13 +50,15 @@ internal sealed class DeployCommand(Terminal terminal)
     private CommandWithExamples Build()
     {
         var command = new CommandWithExamples("deploy",
-            "Build and release a directory with a Procfile, and print its URL.", """
+            "Build and release a project, or release an image, and print its URL.", """
             controlplane deploy --command 'python3 -m http.server $PORT'     # serve this directory
             controlplane deploy --from node:22-slim --host shop.example.com
+            controlplane deploy --image ghcr.io/team/shop:2 --name shop
             controlplane deploy --dry-run -o yaml
             """)
         {
-            _directory, _from, _command, _name, _host, _port, _registry, _registries, _timeout, _dryRun, _output,
+            _directory, _from, _image, _command, _name, _host, _port, _registry, _registries, _timeout, _dryRun,
+            _output,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -66,8 +71,13 @@ internal sealed class DeployCommand(Terminal terminal)
             var directory = Path.TrimEndingDirectorySeparator(
                 Path.GetFullPath(parsed.GetValue(_directory)!, Environment.CurrentDirectory));
             if (!Directory.Exists(directory)) throw new UsageException($"{directory} is not a directory");
+            if (parsed.GetValue(_image) is not null && parsed.GetValue(_from) is not null)
+            {
+                throw new UsageException("--image is the whole app, and --from the base of a build; use one of them");
+            }
+
             if (parsed.GetValue(_output) != "files") await RunAsync(parsed, options, directory, stop);
-            else terminal.Out.WriteLines(AppFiles.List(directory, stop));
+            else terminal.Out.WriteLines((await SourceFiles.SelectAsync(new(directory), stop)).Paths);
             return ExitCode.Success;
         });
         return command;
@@ -79,6 +89,7 @@ internal sealed class DeployCommand(Terminal terminal)
         {
             Name = parsed.GetValue(_name),
             From = parsed.GetValue(_from),
+            Image = parsed.GetValue(_image),
             Command = parsed.GetValue(_command),
             Host = parsed.GetValue(_host),
             Port = parsed.GetValue(_port),

@@ -8,6 +8,8 @@ internal sealed record DeployRequest(string Directory)
 
     public string? From { get; init; }
 
+    public string? Image { get; init; }
+
     public string? Command { get; init; }
 
     public string? Host { get; init; }
@@ -24,6 +26,9 @@ internal sealed record DeployRequest(string Directory)
 
     /// <summary>How a dry run prints the objects: <c>yaml</c> or <c>json</c>.</summary>
     public string? OutputFormat { get; init; }
+
+    /// <summary>Whether the directory has only files that Git tracks, whatever its <c>.gitignore</c> says.</summary>
+    public bool IsCommit { get; init; }
 
     /// <summary>What <c>app releases</c> shows for the release.</summary>
     public string Description { get; init; } = "Deploy";

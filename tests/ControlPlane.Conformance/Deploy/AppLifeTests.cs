@@ -59,7 +59,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         await using var logs = Start("app logs -a shop -f");
         Assert.Equal("hello 1 red", await FetchAsync("shop.test", ca));
         clock.Restart();
-        Assert.Matches("(?s)Deployed: https://shop.test/.*cached node_modules", await DeployAsync("2"));
+        Assert.Matches("(?s)Deployed: https://shop.test/.*added 1 package", await DeployAsync("2"));
         output.WriteLine($"first deploy: {first.TotalSeconds:F1} s; second: {clock.Elapsed.TotalSeconds:F1} s");
         isTiming = false;
         await RunAsync("app config set -a shop COLOR=blue");

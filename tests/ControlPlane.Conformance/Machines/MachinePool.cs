@@ -26,6 +26,9 @@ internal sealed class MachinePool : IAsyncDisposable
     /// <summary>The registry that agents use in place of Docker Hub.</summary>
     public FakeRegistry Registry { get; } = new();
 
+    /// <summary>The host and port of <see cref="Registry"/>, once started.</summary>
+    public string RegistryAddress { get; private set; } = "";
+
     /// <summary>Additional server flags, each preceded by a space.</summary>
     public string ServerFlags { get; set; } = "";
 
@@ -67,6 +70,7 @@ internal sealed class MachinePool : IAsyncDisposable
             + $"'{BinaryProcess.BinaryPath}' init --data server --hosts {host}");
         var (registry, mirror) = await Registry.ServeAsync(IPAddress.Parse(host));
         _servers.Push(registry);
+        RegistryAddress = mirror;
         await StartServersAsync(host);
         foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);
         foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Timeout);
