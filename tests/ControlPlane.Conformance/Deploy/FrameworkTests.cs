@@ -1,0 +1,152 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using System.Text.RegularExpressions;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
+
+namespace ControlPlane.Conformance.Deploy;
+
+/// <summary>Deploys what each framework's generator writes, twice, without a Procfile or an Appfile.yaml.</summary>
+[Trait("Suite", "Long")]
+[Trait("Part", "apps")]
+public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
+{
+    private readonly AppCluster _app = new(output);
+
+    public ValueTask DisposeAsync() => _app.DisposeAsync();
+
+    [SlowFact(budgetSeconds: 600)]
+    public async Task Django_serves_its_page_and_static_files_with_the_listed_packages()
+    {
+        await DjangoProject.GenerateAsync(_app.Directory);
+        var wheels = TestImage.Layer(Wheel("1.0.0"), Wheel("1.1.0"), Wheel("1.2.0"));
+        _app.Registry.Add(DjangoProject.ImageName, await DjangoProject.BuildImageAsync(_app.Scratch, wheels));
+        await _app.StartAsync();
+        DjangoProject.SetPage(_app.Directory, "print('unbuffered') or __import__('pick').VERSION");
+
+        _app.Write("requirements.txt", "django\npick==1.0.0\n");
+        Assert.Contains("Detected Django with pip: requirements.txt, manage.py", await _app.DeployAsync());
+        Assert.Equal("1.0.0", await _app.FetchAsync("/"));
+        Assert.Contains("body {", await _app.FetchAsync(DjangoProject.AdminStyle));
+        await Eventually.BecomesAsync(() => _app.RunAsync(0, "app", "logs", "-a", "shop"),
+            log => log.Contains("unbuffered"), TimeSpan.FromSeconds(60));
+
+        // setuptools rejects two top-level packages, and the build does not get the config that the settings read.
+        File.Delete(_app.Scratch["shop/requirements.txt"]);
+        _app.Write("pyproject.toml", "[project]\nname = 'shop'\nversion = '1'\ndependencies = ['django', 'pick<1.2']");
+        _app.Write("templates/unused.html", "");
+        File.AppendAllText(_app.Scratch["shop/shop/settings.py"], "import os; SECRET_KEY = os.environ['SECRET_KEY']");
+        await _app.RunAsync(0, "app", "config", "set", "-a", "shop", "SECRET_KEY=secret");
+        Assert.Matches("(?s)only its dependencies.*collectstatic failed: KeyError", await _app.DeployAsync());
+        Assert.Equal("1.1.0", await _app.FetchAsync("/"));
+        Assert.Contains("body {", await _app.FetchAsync(DjangoProject.AdminStyle));
+    }
+
+    [SlowFact(budgetSeconds: 900)]
+    public async Task Rails_serves_its_page_and_precompiled_assets()
+    {
+        var image = new DebianImage(
+            "ruby", "bundler", "puma", "ruby-rails", "ruby-sqlite3", "ruby-sass-rails", "ruby-jbuilder",
+            "ruby-bootsnap", "tzdata");
+        await _app.StartAsync();
+        var ruby = await (image with { Variables = [$"BUNDLE_MIRROR__ALL=http://{_app.RegistryAddress}"] })
+            .BuildAsync(_app.Scratch);
+        await _app.ShellAsync("""
+            rails new shop --quiet --skip-bundle --skip-javascript --skip-spring --skip-system-test
+            cd shop; bundle install --local --quiet; bin/rails generate controller pages home --no-helper
+            """);
+        var version = File.ReadAllText(_app.Scratch["shop/.ruby-version"]).Trim().Replace("ruby-", "");
+        _app.Registry.Add($"library/ruby:{version}", ruby);
+        await _app.RunAsync(0, "app", "config", "set", "-a", "shop", $"SECRET_KEY_BASE={new string('a', 64)}");
+        foreach (var color in (string[])["red", "tan"])
+        {
+            _app.Write("app/views/pages/home.html.erb", $"<%= Rails.env %> in {color}");
+            _app.Write("app/assets/stylesheets/pages.scss", $"$ink: {color}; h1 {{ color: $ink }}");
+            Assert.Matches("(?s)Detected Rails.*Git ignores: config/master.key", await _app.DeployAsync());
+            var page = await _app.FetchAsync("/pages/home");
+            Assert.Contains($"production in {color}", page);
+            Assert.Matches($"color: ?{color}", await _app.FetchAsync(Regex.Match(page, "/assets/[^\"]+css").Value));
+        }
+    }
+
+    [SlowFact(budgetSeconds: 900)]
+    public async Task An_ASP_NET_solution_serves_its_page_and_static_files()
+    {
+        var dotnet = new FileInfo("/usr/bin/dotnet").ResolveLinkTarget(returnFinalTarget: true);
+        Assert.SkipWhen(dotnet is null, "/usr/bin/dotnet is not a link to an SDK");
+        var root = Path.GetDirectoryName(dotnet.FullName)!;
+        string[] variables =
+        [
+            "DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1", "DOTNET_CLI_TELEMETRY_OPTOUT=1", "DOTNET_NOLOGO=1",
+            "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1",
+        ];
+        string[] trees = [root, "/usr/bin/dotnet"];
+        var image = new DebianImage("libstdc++6", "openssl") { Trees = trees, Variables = variables };
+        var offline = TestImage.Text(
+            "nuget.config", "<configuration><packageSources><clear/></packageSources></configuration>");
+        _app.Registry.Add("dotnet/sdk:10.0", await image.BuildAsync(_app.Scratch, TestImage.Layer(offline)));
+        await _app.StartAsync();
+        await _app.ShellAsync("""
+            mkdir shop; cd shop; dotnet new sln --no-update-check
+            dotnet new webapp -o src/Shop.Web --no-restore --no-update-check
+            dotnet new classlib -o src/Shop.Core --no-restore --no-update-check
+            dotnet sln add src/*/*.csproj; dotnet add src/Shop.Web reference src/Shop.Core
+            """);
+        foreach (var color in (string[])["red", "tan"])
+        {
+            _app.Write("src/Shop.Web/Pages/Color.cshtml", $"@page\n@nameof(Shop.Core.Class1) in {color}");
+            _app.Write("src/Shop.Web/wwwroot/css/site.css", $"h1 {{ color: {color} }}");
+            Assert.Contains("Detected ASP.NET: src/Shop.Web/Shop.Web.csproj", await _app.DeployAsync());
+            Assert.Contains($"Class1 in {color}", await _app.FetchAsync("/Color"));
+            Assert.Equal($"h1 {{ color: {color} }}", await _app.FetchAsync("/css/site.css"));
+        }
+    }
+
+    [SlowFact(budgetSeconds: 900)]
+    public async Task A_Go_module_is_started_by_default_and_by_its_name()
+    {
+        var image = new DebianImage("golang-go") { Variables = ["CGO_ENABLED=0", "GOPROXY=off"] };
+        _app.Registry.Add("library/golang:1", await image.BuildAsync(_app.Scratch));
+        await _app.StartAsync();
+        _app.Write("static/site.css", "h1 {}");
+        await _app.ShellAsync("cd shop; /usr/bin/go mod init example.com/store/v2");
+        foreach (var color in (string[])["red", "tan"])
+        {
+            _app.Write("main.go", $$"""
+                package main
+                import ("net/http"; "os")
+                func main() {
+                    http.Handle("/static/", http.FileServer(http.Dir(".")))
+                    http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("{{color}}")) })
+                    panic(http.ListenAndServe(":"+os.Getenv("PORT"), nil))
+                }
+                """);
+            Assert.Contains("Detected Go: go.mod", await _app.DeployAsync());
+            Assert.Equal(color, await _app.FetchAsync("/"));
+            Assert.Equal("h1 {}", await _app.FetchAsync("/static/site.css"));
+            _app.Write("Procfile", "web: store");
+        }
+    }
+
+    private static TarEntry Wheel(string version)
+    {
+        var bytes = new MemoryStream();
+        using (var zip = new ZipArchive(bytes, ZipArchiveMode.Create, leaveOpen: true))
+        {
+            void Add(string name, string text)
+            {
+                using var writer = new StreamWriter(zip.CreateEntry(name).Open());
+                writer.Write(text);
+            }
+
+            Add("pick.py", $"VERSION = '{version}'");
+            Add($"pick-{version}.dist-info/METADATA", $"Metadata-Version: 2.1\nName: pick\nVersion: {version}\n");
+            Add($"pick-{version}.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n");
+            Add($"pick-{version}.dist-info/RECORD", "");
+        }
+
+        var entry = TestImage.Text($"wheels/pick-{version}-py3-none-any.whl", "");
+        entry.DataStream = new MemoryStream(bytes.ToArray());
+        return entry;
+    }
+}
