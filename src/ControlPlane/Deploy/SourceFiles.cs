@@ -40,8 +40,11 @@ internal sealed partial record SourceFiles(List<string> Paths, List<string> Warn
         Warn("left out of the image, as secrets that Git ignores",
             secrets.Where(path => !ParentsOf(path).Any(secrets.Contains)).Order(StringComparer.Ordinal),
             "use `controlplane app config set`, or write a .dockerignore");
+
+        // Git also lists a directory whose files are all ignored, and none of them may be left.
+        var files = Paths.Where(path => !Directory.Exists(Path.Combine(root, path)));
         Warn("Git ignores these, but they go into the image",
-            Paths.Where(path => !path.Contains('/') && isIgnored(path)),
+            files.Select(path => path.Split('/')[0]).Distinct().Where(isIgnored),
             "list them in .dockerignore to leave them out");
     }
 
