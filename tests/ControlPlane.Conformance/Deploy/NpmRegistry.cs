@@ -65,6 +65,9 @@ internal sealed class NpmRegistry(AppCluster app)
         var document = _documents[name];
         document.ObjectOrNew("versions")[version] = manifest;
         document.ObjectOrNew("dist-tags")["latest"] = version;
+
+        // Yarn quarantines versions that are new, or of unknown age.
+        document.ObjectOrNew("time")[version] = "2020-01-01T00:00:00.000Z";
         app.Registry.Add($"npm/{file}", archive);
 
         // Clients encode the slash of a scope in either case.
