@@ -27,7 +27,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var processes = ReadProcesses(directory);
         var name = AppNames.Of(request.Name, directory, "--name");
         var settings = AppSettings.Read(directory, processes.Keys.Union([Procfile.Web]));
-        var files = request.Image is null ? await SourceFiles.SelectAsync(request, stop) : new([], []);
+        var files = request.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
         var isDryRun = request.IsDryRun;
         var timeout = request.Timeout;
         using var cluster = connect();
@@ -99,7 +99,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
     }
 
     // The standard output of a dry run has only the objects, so that it can be piped to `apply`.
-    private void Report(DeployPlan plan, SourceFiles files)
+    private void Report(DeployPlan plan, FileSelection files)
     {
         (request.IsDryRun ? terminal.Error : terminal.Out).WriteLines(plan.Report);
         terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));

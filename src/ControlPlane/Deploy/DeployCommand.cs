@@ -77,7 +77,7 @@ internal sealed class DeployCommand(Terminal terminal)
             }
 
             if (parsed.GetValue(_output) != "files") await RunAsync(parsed, options, directory, stop);
-            else terminal.Out.WriteLines((await SourceFiles.SelectAsync(new(directory), stop)).Paths);
+            else terminal.Out.WriteLines((await FileSelection.SelectAsync(new(directory), stop)).Paths);
             return ExitCode.Success;
         });
         return command;

@@ -122,13 +122,13 @@ public sealed class DeployPlannerTests : IDisposable
         var request = new DeployRequest(_scratch.DirectoryPath);
         var all = AppFiles.List(request.Directory, Stop);
 
-        var files = await SourceFiles.SelectAsync(request, Stop);
+        var files = await FileSelection.SelectAsync(request, Stop);
         Assert.Equal([".env.local", "a/deploy.pem", "secrets", "secrets/token"], all.Except(files.Paths));
         Assert.Matches(
             ": .env.local, a/deploy.pem, secrets;.*: ca.pem, dist, vendor;.*: shared;", string.Concat(files.Warnings));
-        Assert.Equal(all, (await SourceFiles.SelectAsync(request with { IsCommit = true }, Stop)).Paths);
+        Assert.Equal(all, (await FileSelection.SelectAsync(request with { IsCommit = true }, Stop)).Paths);
         Write(".dockerignore=.dockerignore");
-        Assert.Equal(all, (await SourceFiles.SelectAsync(request, Stop)).Paths);
+        Assert.Equal(all, (await FileSelection.SelectAsync(request, Stop)).Paths);
     }
 
     private static string FromOf(DeployPlan plan) => Assert.IsType<LayerPlan>(plan).From;

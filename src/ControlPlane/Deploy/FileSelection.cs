@@ -6,14 +6,14 @@ namespace ControlPlane.Deploy;
 /// <summary>The deployed files: those of <see cref="AppFiles"/>, without the secrets that Git ignores.</summary>
 /// <param name="Paths">Sorted and relative, each after its parent.</param>
 /// <param name="Warnings">What the user may not expect of this selection.</param>
-internal sealed partial record SourceFiles(List<string> Paths, List<string> Warnings)
+internal sealed partial record FileSelection(List<string> Paths, List<string> Warnings)
 {
     private const int NamesMax = 8;
 
-    public static async Task<SourceFiles> SelectAsync(DeployRequest request, CancellationToken stop)
+    public static async Task<FileSelection> SelectAsync(DeployRequest request, CancellationToken stop)
     {
         var root = request.Directory;
-        var files = new SourceFiles(AppFiles.List(root, stop), []);
+        var files = new FileSelection(AppFiles.List(root, stop), []);
 
         // Whoever writes a .dockerignore has decided what goes into the image.
         if (!request.IsCommit && !File.Exists(Path.Combine(root, ".dockerignore")))
