@@ -3,11 +3,12 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using ControlPlane.ApiServer.Backends.Certificates;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Backends;
 
-/// <summary>Verifies a backend's certificate against its <c>caBundle</c> and host name.</summary>
+/// <summary>Verifies a backend's certificate against its <c>caBundle</c> and host name, as Go does (ADR 176).</summary>
 internal static class BackendTrust
 {
     /// <exception cref="BackendException">The bundle contains no certificate.</exception>
@@ -22,58 +23,61 @@ internal static class BackendTrust
             };
         }
 
-        var anchors = backend.CaBundle.Length == 0 ? [] : Parse(backend.CaBundle);
-        var policy = anchors.Count == 0 ? Trust.SystemRoots() : Trust.Only(anchors);
-        policy.ExtraStore.AddRange(anchors);
+        var anchors = backend.CaBundle.Length == 0 ? null : Parse(backend.CaBundle);
         return new()
         {
-            CertificateChainPolicy = policy,
-            RemoteCertificateValidationCallback = (stream, _, chain, errors) =>
-                ProblemOf(((SslStream)stream).TargetHostName, chain, errors, anchors) is { } problem
+            CertificateChainPolicy = anchors is null ? Trust.SystemRoots() : Trust.Only([]),
+            RemoteCertificateValidationCallback = (stream, leaf, chain, errors) =>
+                ProblemOf(((SslStream)stream).TargetHostName, leaf, chain, errors, anchors) is { } problem
                     ? throw new AuthenticationException($"tls: failed to verify certificate: x509: {problem}")
                     : true,
         };
     }
 
-    private static X509Certificate2Collection Parse(string bundle)
+    // Blocks that are not certificates are skipped.
+    private static List<ParsedCertificate> Parse(string bundle)
     {
-        const string Problem = "unable to load root certificates: caBundle must be base64 of PEM certificates";
-        var anchors = new X509Certificate2Collection();
-        try
+        var bytes = new byte[bundle.Length];
+        var isBase64 = Convert.TryFromBase64String(bundle, bytes, out var length);
+        var rest = Encoding.UTF8.GetString(bytes, 0, isBase64 ? length : 0).AsSpan();
+        var anchors = new List<ParsedCertificate>();
+        while (PemEncoding.TryFind(rest, out var block))
         {
-            anchors.ImportFromPem(Encoding.UTF8.GetString(Convert.FromBase64String(bundle)));
-        }
-        catch (Exception exception) when (exception is FormatException or CryptographicException)
-        {
-            throw new BackendException(Problem, exception);
+            if (rest[block.Label] is "CERTIFICATE"
+                && ParsedCertificate.TryParse(Convert.FromBase64String($"{rest[block.Base64Data]}")) is { } anchor)
+            {
+                anchors.Add(anchor);
+            }
+
+            rest = rest[block.Location.End..];
         }
 
-        return anchors.Count > 0 ? anchors : throw new BackendException(Problem);
+        return anchors.Count > 0 ? anchors : throw new BackendException(
+            "unable to load root certificates: caBundle must be base64 of PEM certificates");
     }
 
-    private static string? ProblemOf(
-        string host, X509Chain? chain, SslPolicyErrors errors, X509Certificate2Collection anchors)
+    // Null anchors stand for the system's roots, whose chain the handshake has verified.
+    private static string? ProblemOf(string host, X509Certificate? presented, X509Chain? chain,
+        SslPolicyErrors errors, List<ParsedCertificate>? anchors)
     {
-        if (errors == SslPolicyErrors.None) return null;
-        if (chain is null || errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable)) return "no certificate";
-        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
+        if (presented is null || chain is null) return "no certificate";
+        if (ParsedCertificate.TryParse(presented.GetRawCertData()) is not { } leaf) return "malformed certificate";
+        if (!leaf.Names.Covers(host))
         {
             return $"certificate is not valid for {host}; add that name to its subject alternative names";
         }
 
-        // As in Go, any certificate of the bundle is a trust anchor, although .NET expects a self-signed root.
-        const X509ChainStatusFlags NoRoot = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
-        foreach (var element in chain.ChainElements)
+        if (anchors is null)
         {
-            foreach (var status in element.ChainElementStatus)
-            {
-                if ((status.Status & ~NoRoot) != 0) return status.StatusInformation.Trim();
-            }
-
-            var certificate = element.Certificate.RawDataMemory;
-            if (anchors.Any(anchor => anchor.RawDataMemory.Span.SequenceEqual(certificate.Span))) return null;
+            if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors)) return null;
+            const X509ChainStatusFlags NoRoot = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
+            return chain.ChainStatus.Where(status => (status.Status & ~NoRoot) != 0)
+                .Select(status => status.StatusInformation.Trim()).FirstOrDefault(ChainVerifier.UnknownAuthority);
         }
 
-        return "certificate signed by unknown authority; put its CA in caBundle";
+        // The handshake adds the certificates that the peer sent to the extra store.
+        var intermediates = chain.ChainPolicy.ExtraStore.Select(sent => ParsedCertificate.TryParse(sent.RawData))
+            .OfType<ParsedCertificate>().ToList();
+        return new ChainVerifier(anchors, intermediates, TimeProvider.System.GetUtcNow()).ProblemOf(leaf);
     }
 }

@@ -19,17 +19,18 @@ internal sealed class FakeBackend : IAsyncDisposable
 {
     private static readonly X509Certificate2 Root = Issue("root", null);
     private static readonly X509Certificate2 Intermediate = Issue("intermediate", Root);
-    private static readonly X509Certificate2 Leaf = Issue("leaf", Intermediate);
+    private static readonly X509Certificate2 Leaf = Issue("leaf", Intermediate, isServer: true);
+    private static readonly X509Certificate2 LeafWithRootName = Issue("root", Root, isServer: true);
 
     private readonly WebApplication _app;
 
-    private FakeBackend()
+    private FakeBackend(bool hasRootName)
     {
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen =>
             listen.UseHttps(new HttpsConnectionAdapterOptions
             {
-                ServerCertificate = Leaf,
+                ServerCertificate = hasRootName ? LeafWithRootName : Leaf,
                 ServerCertificateChain = [Intermediate],
                 ClientCertificateMode = ClientCertificateMode.AllowCertificate,
                 ClientCertificateValidation = (_, _, _) => true,
@@ -55,9 +56,10 @@ internal sealed class FakeBackend : IAsyncDisposable
     /// <summary>The admission requests received, with the names of their webhooks.</summary>
     public ConcurrentQueue<(string Name, JsonObject Request)> Reviews { get; } = [];
 
-    public static async Task<FakeBackend> StartAsync()
+    /// <param name="hasRootName">Whether its certificate has the subject of its CA, as those of Knative do.</param>
+    public static async Task<FakeBackend> StartAsync(bool hasRootName = false)
     {
-        var backend = new FakeBackend();
+        var backend = new FakeBackend(hasRootName);
         await backend._app.StartAsync();
         return backend;
     }
@@ -103,7 +105,7 @@ internal sealed class FakeBackend : IAsyncDisposable
     private static string BundleOf(X509Certificate2 certificate) =>
         Convert.ToBase64String(Encoding.ASCII.GetBytes(certificate.ExportCertificatePem()));
 
-    private static X509Certificate2 Issue(string name, X509Certificate2? issuer)
+    private static X509Certificate2 Issue(string name, X509Certificate2? issuer, bool isServer = false)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
@@ -111,7 +113,7 @@ internal sealed class FakeBackend : IAsyncDisposable
         names.AddIpAddress(IPAddress.Loopback);
         names.AddDnsName("backend.default.svc");
         request.CertificateExtensions.Add(
-            name == "leaf" ? names.Build() : new X509BasicConstraintsExtension(true, false, 0, true));
+            isServer ? names.Build() : new X509BasicConstraintsExtension(true, false, 0, true));
         return issuer is null
             ? request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1))
             : request.Create(issuer, issuer.NotBefore, issuer.NotAfter, [1, .. RandomNumberGenerator.GetBytes(8)])

@@ -32,6 +32,7 @@ public sealed class AddressParserTests
         ["AuditOrigin"] = 1,
         ["ComposeNetwork"] = 1,
         ["ForwardedHeaders"] = 1,
+        ["GeneralNames"] = 1,
         ["MarathonPorts"] = 1,
         ["RegistryAddresses"] = 1,
     };

@@ -62,6 +62,16 @@ public sealed class BackendClientTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_certificate_with_the_subject_of_its_CA_is_trusted_only_if_that_CA_signed_it()
+    {
+        await _backend.DisposeAsync();
+        _backend = await FakeBackend.StartAsync(hasRootName: true);
+        _backend.Routes["/"] = http => http.Response.WriteAsync("{}");
+        Assert.Equal("{}", await PostAsync(FakeBackend.CaBundle));
+        Assert.Contains("unknown authority", await ErrorAsync(PostAsync(FakeBackend.UnrelatedBundle)));
+    }
+
+    [Fact]
     public async Task A_redirect_is_not_followed()
     {
         _backend.Routes["/"] = http =>
