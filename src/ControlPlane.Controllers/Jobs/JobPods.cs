@@ -44,6 +44,21 @@ internal static class JobPods
     public static int IgnoredFailureCountOf(Pod pod) =>
         Math.Min(NumberIn(pod, IgnoredFailureCountAnnotation) ?? 0, FailureCountMax);
 
+    /// <summary>
+    /// Returns the key of the names of new pods. It changes with each failure, so that a replacement does not get the
+    /// name of a predecessor that is already gone. It depends only on the Job, and creates are conditional on the Job's
+    /// version, so a stale leader cannot add a second pod under another name.
+    /// </summary>
+    public static string NameKeyOf(Job job)
+    {
+        var uid = job.Metadata.Uid;
+        // An ignored failure leaves no trace but a new version.
+        var ignoresFailures = job.Spec.PodFailurePolicy?.Rules.Any(rule => rule.Action == "Ignore") == true;
+        if (ignoresFailures && job.Status.StartTime is not null) return $"{uid}/v{job.Metadata.ResourceVersion}/";
+        var failures = job.Status.Failed + (job.Status.UncountedTerminatedPods?.Failed.Length ?? 0);
+        return failures == 0 ? uid : $"{uid}/{failures}/";
+    }
+
     /// <summary>Builds a pod from the Job's template.</summary>
     /// <param name="index">The completion index, or null if the Job is not indexed.</param>
     /// <param name="predecessor">The index's last failed pod if failures are counted per index, otherwise null.</param>

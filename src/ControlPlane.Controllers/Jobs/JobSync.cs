@@ -182,7 +182,7 @@ internal sealed class JobSync
     }
 
     private IEnumerable<string> FreeNames(int? index, IEnumerable<Pod> pods) =>
-        PodNames.For(_job.Metadata.Name, _job.Metadata.Uid, index).FreeIn(_world, _job, pods);
+        PodNames.For(_job.Metadata.Name, JobPods.NameKeyOf(_job), index).FreeIn(_world, _job, pods);
 
     private int DesiredActive(int active)
     {
