@@ -57,6 +57,8 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
         }
 
         var type = (JsonObject)JsonNode.Parse(SchemaCatalog.BuiltIn.JsonOf(name).Span)!;
+        // Go omits an empty map, and clients expect the document to survive a round trip through Go.
+        if (type["properties"] is JsonObject { Count: 0 }) type.Remove("properties");
         FieldDescriptions.AddTo(type, name);
         DescribeList(type, name);
         // Types shared by all groups have a placeholder in the embedded schemas, but clients need every group version

@@ -31,6 +31,11 @@ public sealed class OpenApiDocumentsTests
         });
     }
 
+    [Theory]
+    [MemberData(nameof(GroupVersions))]
+    public void No_type_has_an_empty_map_of_properties(string group, string version) => Assert.DoesNotContain(
+        "\"properties\":{}", Parse(OpenApiDocuments.V3(Registry, group, version)).ToJsonString());
+
     [Fact]
     public void Every_reference_of_the_v2_document_leads_to_a_type_in_it()
     {
