@@ -10,6 +10,9 @@ namespace ControlPlane.Api.Errors;
 /// <param name="Details">The affected object and fields, or null.</param>
 public sealed record ApiStatus(int Code, string Reason, string Message, ApiStatusDetails? Details = null)
 {
+    /// <summary>For an expired page: a token that lists the rest at the latest revision. Otherwise null.</summary>
+    internal string? Continue { get; init; }
+
     /// <summary>
     /// Whether the request was rejected only for changing immutable fields. This matches on Kubernetes' messages,
     /// because there is no reason code for it.
@@ -35,7 +38,7 @@ public sealed record ApiStatus(int Code, string Reason, string Message, ApiStatu
         {
             ["kind"] = "Status",
             ["apiVersion"] = "v1",
-            ["metadata"] = new JsonObject(),
+            ["metadata"] = Continue is null ? [] : new JsonObject { ["continue"] = Continue },
             ["status"] = "Failure",
             ["message"] = Message,
         };

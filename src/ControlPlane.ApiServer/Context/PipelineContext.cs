@@ -40,6 +40,9 @@ internal sealed record PipelineContext(
 
     public ConversionWebhooks Conversions => field ??= new(Backends);
 
+    /// <summary>The time after which a paginated list expires even if its revision is retained, or null.</summary>
+    public TimeSpan? ListLifetime { get; set; }
+
     /// <summary>The current time, truncated to whole seconds like object timestamps.</summary>
     public DateTimeOffset Now
     {

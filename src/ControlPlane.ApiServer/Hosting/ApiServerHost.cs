@@ -320,6 +320,8 @@ public sealed class ApiServerHost : IAsyncDisposable
         {
             Audit = options.Audit,
         };
+        // Compaction comes up to 10% late, and clients of Kubernetes expect a list to expire within ten minutes.
+        if (options.History > TimeSpan.Zero) pipeline.Context.ListLifetime = options.History * 0.9;
         _ = KindTable.RulesOf(Namespace.Resource);
         return pipeline;
     }

@@ -120,6 +120,9 @@ public sealed record ApiServerOptions
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>The store's retention of old revisions, which also ends paginated lists. Null if unknown.</summary>
+    public TimeSpan? History { get; init; }
+
     public IdSource Ids { get; init; } = new();
 
     /// <summary>Null disables the audit log.</summary>

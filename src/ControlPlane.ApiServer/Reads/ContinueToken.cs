@@ -13,10 +13,17 @@ namespace ControlPlane.ApiServer.Reads;
 /// <param name="Start">Has a leading slash.</param>
 internal readonly record struct ContinueToken(long Revision, string Start)
 {
+    /// <summary>The revision of a token that continues an expired list at the latest revision.</summary>
+    public const long Latest = -1;
+
+    /// <summary>The Unix time in seconds at which the list expires even if its revision is retained, or null.</summary>
+    public long? ExpiresAt { get; init; }
+
     public string Encode()
     {
         var start = JsonSerializer.Serialize(Start, SmallJson.Default.String);
-        var json = $"{{\"v\":\"meta.k8s.io/v1\",\"rv\":{Revision},\"start\":{start}}}";
+        var expiry = ExpiresAt is { } seconds ? $",\"exp\":{seconds}" : "";
+        var json = $"{{\"v\":\"meta.k8s.io/v1\",\"rv\":{Revision},\"start\":{start}{expiry}}}";
         return Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json));
     }
 
@@ -37,8 +44,15 @@ internal readonly record struct ContinueToken(long Revision, string Start)
 
             var start = root.GetProperty("start").GetString() ?? "";
             var revision = root.GetProperty("rv").GetInt64();
-            if (!start.StartsWith('/') || revision <= 0) throw new FormatException("start and rv are out of range");
-            return new ContinueToken(revision, start);
+            if (!start.StartsWith('/') || revision is <= 0 and not Latest)
+            {
+                throw new FormatException("start and rv are out of range");
+            }
+
+            return new ContinueToken(revision, start)
+            {
+                ExpiresAt = root.TryGetProperty("exp", out var expiry) ? expiry.GetInt64() : null,
+            };
         }
         catch (Exception exception) when (
             exception is FormatException or JsonException or KeyNotFoundException or InvalidOperationException)

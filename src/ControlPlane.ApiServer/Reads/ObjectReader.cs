@@ -42,10 +42,12 @@ internal sealed class ObjectReader(PipelineContext context)
         var prefix = ObjectKeys.Prefix(selection.Resource, selection.Namespace);
         ReadOnlyMemory<byte> start = prefix;
         StoreView view;
+        var expiresAt = (context.Now + context.ListLifetime)?.ToUnixTimeSeconds();
         if (request.Continue is { } text)
         {
             var token = ContinueToken.Decode(text);
-            view = await ViewAsync(Freshness.Exactly(token.Revision), cancellationToken, isPage: true);
+            view = await ViewAsync(token, cancellationToken);
+            expiresAt = token.ExpiresAt ?? expiresAt;
             start = Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(prefix) + token.Start[1..]);
         }
         else
@@ -60,7 +62,7 @@ internal sealed class ObjectReader(PipelineContext context)
             (view, candidates) = await _podsByNode.FindAsync(node, view, cancellationToken);
         }
 
-        var page = List(view, request with { Selection = selection }, prefix, candidates);
+        var page = List(view, request with { Selection = selection }, prefix, candidates, expiresAt);
         if (selection.IsRedacted) return page with { Records = [.. page.Records.Select(NetworkFields.OfPod)] };
         if (request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)) return page;
         var converted = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken);
@@ -70,8 +72,7 @@ internal sealed class ObjectReader(PipelineContext context)
     }
 
     /// <summary>Returns a view of the store with the requested consistency.</summary>
-    public async ValueTask<StoreView> ViewAsync(
-        Freshness freshness, CancellationToken cancellationToken, bool isPage = false)
+    public async ValueTask<StoreView> ViewAsync(Freshness freshness, CancellationToken cancellationToken)
     {
         switch (freshness.Kind)
         {
@@ -83,10 +84,26 @@ internal sealed class ObjectReader(PipelineContext context)
 
         var latest = await AtLeastAsync(new Revision(freshness.Revision), cancellationToken);
         if (freshness.Kind == FreshnessKind.NotOlderThan || latest.Revision.Value == freshness.Revision) return latest;
-        return await AtAsync(latest, new(freshness.Revision), cancellationToken) ?? throw ApiErrors.Expired(isPage
-            ? "The provided continue parameter is too old to display a consistent list result. Start a new list"
-                + " without the continue parameter."
-            : $"The resourceVersion for the provided list is too old: {freshness.Revision} ({latest.Floor})");
+        return await AtAsync(latest, new(freshness.Revision), cancellationToken) ?? throw ApiErrors.Expired(
+            $"The resourceVersion for the provided list is too old: {freshness.Revision} ({latest.Floor})");
+    }
+
+    private async ValueTask<StoreView> ViewAsync(ContinueToken token, CancellationToken cancellationToken)
+    {
+        if (token.Revision == ContinueToken.Latest) return await ViewAsync(Freshness.Consistent, cancellationToken);
+        if (token.ExpiresAt is null || context.Now.ToUnixTimeSeconds() < token.ExpiresAt)
+        {
+            var revision = new Revision(token.Revision);
+            var latest = await AtLeastAsync(revision, cancellationToken);
+            if (latest.Revision == revision) return latest;
+            if (await AtAsync(latest, revision, cancellationToken) is { } view) return view;
+        }
+
+        var expired = ApiErrors.Expired(
+            "The provided continue parameter is too old to display a consistent list result. Start a new list without "
+            + "it, or list the rest at the current revision with the continue token of this response.");
+        var rest = new ContinueToken(ContinueToken.Latest, token.Start);
+        throw new ApiException(expired.Status with { Continue = rest.Encode() });
     }
 
     // A rebuild can read all history from disk, and any user can request one. So they share one thread and its memory.
@@ -111,7 +128,8 @@ internal sealed class ObjectReader(PipelineContext context)
         context.Conversions.ConvertAsync(
             [.. records.Select(one => view.Get(one.Key.Span)!)], target, cancellationToken);
 
-    private ListPage List(StoreView view, ListRequest request, byte[] prefix, IEnumerable<Record> candidates)
+    private ListPage List(
+        StoreView view, ListRequest request, byte[] prefix, IEnumerable<Record> candidates, long? expiresAt)
     {
         ReadOnlyMemory<byte> end = ObjectKeys.EndOf(prefix);
         var selection = request.Selection;
@@ -141,9 +159,8 @@ internal sealed class ObjectReader(PipelineContext context)
                 var last = records[^1].Key;
                 var next = Encoding.UTF8.GetString(last.Span[prefix.Length..]) + '\0';
                 long? remaining = selection.IsEverything ? view.Count(record.Key, end) : null;
-                return new ListPage(
-                    records, view.Revision.Value, new ContinueToken(view.Revision.Value, "/" + next).Encode(),
-                    remaining, damagedCount);
+                var token = new ContinueToken(view.Revision.Value, "/" + next) { ExpiresAt = expiresAt };
+                return new ListPage(records, view.Revision.Value, token.Encode(), remaining, damagedCount);
             }
 
             records.Add(record);

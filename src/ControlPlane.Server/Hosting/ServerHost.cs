@@ -270,6 +270,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 Oidc = settings.Oidc,
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
+                History = settings.Get(ServerFlags.History),
                 ElectionTimeout = settings.ElectionTimeout,
                 Ranges = settings.Ranges,
                 OnHeartbeat = heartbeats.OnHeartbeat,

@@ -135,7 +135,7 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
     [Theory]
     [InlineData("zzz")]
     [InlineData("e30")]
-    [InlineData("eyJ2IjoibWV0YS5rOHMuaW8vdjEiLCJydiI6LTEsInN0YXJ0IjoiL2EifQ")]
+    [InlineData("eyJ2IjoibWV0YS5rOHMuaW8vdjEiLCJydiI6LTIsInN0YXJ0IjoiL2EifQ")]
     public async Task A_forged_continue_token_is_rejected(string token)
     {
         var (code, response) = await server.Server.SendAsync(
