@@ -78,9 +78,18 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         }
 
         using var span = ObjectTraces.Start("reconcile", T.Resource.Kind.Kind, resource.Metadata, world.Now);
-        var plan = _reconciler.Reconcile(resource, world).Expand(world);
+        if (Decide(key, resource, world, cancellationToken)?.Expand(world) is not { } plan)
+        {
+            return SyncResult.Done(keepsBackoff: true);
+        }
+
         return ResultOf(key, plan, await Executor.ExecuteAsync(plan, cancellationToken), world);
     }
+
+    /// <summary>Calls the reconciler. An override adds inputs that are not in the world.</summary>
+    /// <returns>Null if an input is still being read, in which case the override must requeue the key.</returns>
+    protected virtual Plan? Decide(ObjectName key, T resource, CacheWorld world, CancellationToken cancellationToken) =>
+        _reconciler.Reconcile(resource, world);
 
     /// <summary>Records the outcome of a plan, and decides when to reconcile the object again.</summary>
     protected SyncResult ResultOf(ObjectName key, Plan plan, PlanOutcome outcome, CacheWorld world)
@@ -264,7 +273,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         if (couldCreate) Queue.Add(key);
     }
 
-    protected void Forget(ObjectName key)
+    protected virtual void Forget(ObjectName key)
     {
         _ownWrites.TryRemove(key, out _);
         _heldCreates.TryRemove(key, out _);

@@ -11,7 +11,6 @@ using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ReplicationControllers;
 using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.ClusterRoles;
@@ -58,7 +57,7 @@ internal static class BuiltInReconcilers
             Of<Service, LoadBalancerReconciler>(),
             Of<Service, ServiceReconciler>(),
             Of<Pod, StartOrderReconciler>(),
-            Of<StatefulSet, StatefulSetReconciler>(),
+            new StatefulSetController(context, workers),
             Of<Job, StepRelease>(),
             Of<Pod, OutputRelease>(),
             Of<Workflow, WorkflowReconciler>(),

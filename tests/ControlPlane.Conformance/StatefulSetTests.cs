@@ -7,6 +7,15 @@ public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
+    [SlowFact(budgetSeconds: 120)]
+    public Task Deleting_all_pods_returns() => DeleteAllPodsAsync("delete", runs: 2);
+
+    [SlowFact(budgetSeconds: 1200)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "operators")]
+    public Task Deleting_all_pods_returns_in_100_of_100_runs() =>
+        Task.WhenAll(Enumerable.Range(0, 4).Select(index => DeleteAllPodsAsync($"delete-{index}", runs: 25)));
+
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
     public async Task A_stateful_set_is_rolled_and_rolled_back(string version)
@@ -64,5 +73,33 @@ public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer
         await RunAsync("delete", "statefulset", "member");
         await Eventually.BecomesAsync(
             () => RunAsync("get", "controllerrevisions,pods", "-o", "name"), left => left.Length == 0, Deadline);
+    }
+
+    private async Task DeleteAllPodsAsync(string space, int runs)
+    {
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        await kubectl.OkAsync("create", "namespace", space);
+        await kubectl.OkWithInputAsync("""
+            apiVersion: apps/v1
+            kind: StatefulSet
+            metadata: {name: member}
+            spec:
+              replicas: 3
+              selector: {matchLabels: {app: member}}
+              template:
+                metadata: {labels: {app: member}}
+                spec:
+                  containers: [{name: one, image: one, command: [sleep, "3600"]}]
+            """, "-n", space, "apply", "-f", "-");
+        for (var run = 0; run < runs; run++)
+        {
+            await Eventually.BecomesAsync(
+                () => kubectl.OkAsync("-n", space, "get", "pods", "-o", "jsonpath={.items[*].status.phase}"),
+                phases => phases == "Running Running Running", Deadline);
+            var deleted = await kubectl.RunAsync("-n", space, "delete", "pods", "--all", "--timeout=45s");
+            Assert.True(deleted.ExitCode == 0, $"run {run}: {deleted}");
+        }
+
+        await kubectl.OkAsync("delete", "namespace", space, "--wait=false");
     }
 }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -19,7 +20,11 @@ public sealed class StatefulSetReconciler : IReconciler<StatefulSet>
         // A scale-down must see a pod's claims, to apply the retention policy before it deletes the pod.
         .Watches<PersistentVolumeClaim>(waitForCache: true);
 
-    public Plan Reconcile(StatefulSet resource, World world)
+    public Plan Reconcile(StatefulSet resource, World world) =>
+        Reconcile(resource, world, ImmutableDictionary<string, TimeSpan>.Empty);
+
+    /// <param name="delays">How long to wait before creating the pods with these names.</param>
+    internal static Plan Reconcile(StatefulSet resource, World world, IReadOnlyDictionary<string, TimeSpan> delays)
     {
         var plan = new Plan();
         var isTerminating = resource.Metadata.IsBeingDeleted;
@@ -27,7 +32,7 @@ public sealed class StatefulSetReconciler : IReconciler<StatefulSet>
         var pods = ControllerRefs.Claim<StatefulSet, Pod>(
             plan, world, resource, resource.Spec.Selector, !isTerminating, pod => identity.OrdinalOf(pod) is not null);
         var history = new RevisionHistory(plan, world, resource, pods);
-        var round = new StatefulSetSync(plan, resource, world, pods, history);
+        var round = new StatefulSetSync(plan, resource, world, pods, history) { CreationDelays = delays };
         if (!isTerminating) round.Decide();
         round.SetStatus();
         return plan;

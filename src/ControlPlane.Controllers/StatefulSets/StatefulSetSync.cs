@@ -41,6 +41,9 @@ internal sealed class StatefulSetSync
         }
     }
 
+    /// <summary>How long to wait before creating the pods with these names.</summary>
+    public required IReadOnlyDictionary<string, TimeSpan> CreationDelays { get; init; }
+
     private bool IsOrdered => _set.Spec.PodManagementPolicy != "Parallel";
 
     private bool IsRolling => _set.Spec.UpdateStrategy.Type != "OnDelete";
@@ -215,6 +218,12 @@ internal sealed class StatefulSetSync
             _plan.Event(_set, "Warning", "FailedCreate",
                 $"create Pod {name} in StatefulSet {_set.Metadata.Name} failed:"
                 + " another pod has this name; delete it, or give it the labels of the selector");
+            return;
+        }
+
+        if (CreationDelays.TryGetValue(name, out var delay))
+        {
+            _plan.RequeueAfter(delay);
             return;
         }
 

@@ -17,6 +17,7 @@ public sealed class BuiltInControllersTests
         var context = new ControllerContext(
             api, new InformerSet(api, time, NullLogger.Instance, new Random(1)), new(api, time, NullLogger.Instance), time, NullLogger.Instance);
         var run = BuiltInControllers.For(context, new()).Select(controller => controller.GetType())
+            .SelectMany(type => (Type[])[type, type.BaseType!])
             .Where(type => type.Name.StartsWith(nameof(ReconcilerController<,>)))
             .Select(type => type.GenericTypeArguments[1].Name);
 
