@@ -16,6 +16,7 @@ using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Namespaces;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.PersistentVolumes;
+using ControlPlane.Controllers.PodDisruptionBudgets;
 using ControlPlane.Controllers.Pods;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.ServiceAccounts;
@@ -47,6 +48,7 @@ internal static class BuiltInControllers
             new AttributesClassProtection(context),
             new ReleaseController(context),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
+            new DisruptionBudgetController(context, custom, options.Workers),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),
             IngressController.Create(context),
             new AcmeController(context),

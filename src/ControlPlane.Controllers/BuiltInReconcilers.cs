@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ReplicationControllers;
@@ -21,7 +20,6 @@ using ControlPlane.Controllers.EphemeralVolumes;
 using ControlPlane.Controllers.Frameworks;
 using ControlPlane.Controllers.Jobs;
 using ControlPlane.Controllers.PersistentVolumes;
-using ControlPlane.Controllers.PodDisruptionBudgets;
 using ControlPlane.Controllers.ReplicaSets;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Services;
@@ -51,7 +49,6 @@ internal static class BuiltInReconcilers
             Of<Pod, OrphanRelease>(),
             Of<PersistentVolumeClaim, ClaimBinder>(),
             Of<PersistentVolume, VolumeReclaimer>(),
-            Of<PodDisruptionBudget, DisruptionBudgetReconciler>(),
             Of<ReplicaSet, ReplicaSetReconciler>(),
             Of<ReplicationController, ReplicationControllerReconciler>(),
             Of<Service, LoadBalancerReconciler>(),

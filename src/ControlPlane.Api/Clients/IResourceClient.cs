@@ -12,6 +12,9 @@ namespace ControlPlane.Api.Clients;
 /// </summary>
 public interface IResourceClient
 {
+    /// <summary>Null unless the client runs inside a server.</summary>
+    internal IExtensionClient? Extensions => null;
+
     Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken);
 
     /// <summary>

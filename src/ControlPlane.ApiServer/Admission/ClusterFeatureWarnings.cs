@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
@@ -15,6 +16,9 @@ internal static class ClusterFeatureWarnings
     {
         switch (request.Resource)
         {
+            case { Plural: "horizontalpodautoscalers", Group: "autoscaling" }:
+                CheckAutoscaler(request);
+                break;
             case { Plural: "ingresses", Group: "networking.k8s.io" }:
                 CheckIngress(request);
                 break;
@@ -32,6 +36,22 @@ internal static class ClusterFeatureWarnings
             case { Plural: "services", Group: "" }:
                 CheckService(request);
                 break;
+        }
+    }
+
+    private static void CheckAutoscaler(AdmissionRequest request)
+    {
+        if (request.View.IsEnabled(ClusterFeature.ExtendedAutoscaling)) return;
+        var remedy = $"run: controlplane feature enable {ClusterFeature.ExtendedAutoscaling.Name}";
+        var spec = request.Object.At("spec");
+        if (!ResourceFacts.HasGroup(GroupVersionKind.From(spec.Text("scaleTargetRef", "apiVersion"), "").Group))
+        {
+            request.Warnings.Add($"spec.scaleTargetRef: has no effect: only built-in kinds are scaled; {remedy}");
+        }
+
+        if (spec.Items("metrics").Any(metric => metric.Text("type") is "Pods" or "Object" or "External"))
+        {
+            request.Warnings.Add($"spec.metrics: adapters are not read, which prevents scaling down; {remedy}");
         }
     }
 

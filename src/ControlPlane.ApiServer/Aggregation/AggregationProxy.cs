@@ -27,10 +27,7 @@ internal sealed class AggregationProxy(
 
     public async Task ServeAsync(HttpContext http, ApiService service, Caller caller)
     {
-        if (!services.IsAvailable(service))
-        {
-            throw Unavailable(service.Availability.Message is "" ? "not checked yet" : service.Availability.Message);
-        }
+        services.RequireAvailable(service);
 
         // The backend would decode the path again, and see another request than the one that was authorized.
         if (http.Request.Path.Value!.Contains('%'))
@@ -53,17 +50,14 @@ internal sealed class AggregationProxy(
             // A client would follow a redirect with its credentials.
             if (response.Headers.NonValidated.Contains("Location") && (int)response.StatusCode is >= 300 and < 400)
             {
-                throw Unavailable("the backend attempted to redirect this request, which is not permitted");
+                throw service.Unavailable("the backend attempted to redirect this request, which is not permitted");
             }
 
             await HttpForwarder.RespondAsync(http, response, ending.Token);
         }
         catch (Exception exception) when (exception is HttpRequestException or BackendException)
         {
-            throw Unavailable(exception.GetBaseException().Message);
+            throw service.Unavailable(exception.GetBaseException().Message);
         }
-
-        ApiException Unavailable(string cause) => ApiErrors.ServiceUnavailable(
-            $"APIService {service.Name} is unavailable: {cause}; see: kubectl describe apiservice {service.Name}");
     }
 }

@@ -1,3 +1,5 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Pki;
 using Microsoft.Extensions.Logging;
@@ -7,6 +9,9 @@ namespace ControlPlane.ApiServer.Aggregation;
 /// <summary>The parts that serve APIServices, as one server composes them.</summary>
 internal sealed class Aggregator
 {
+    private readonly ApiPipeline _pipeline;
+    private readonly AggregatedApiClient _remote;
+
     /// <param name="identity">Null if backends get no client certificate.</param>
     /// <param name="authorityPem">Returns the CAs of the cluster's client certificates.</param>
     public Aggregator(
@@ -17,6 +22,8 @@ internal sealed class Aggregator
         CancellationToken stopping)
     {
         Services = new(pipeline.Context);
+        _pipeline = pipeline;
+        _remote = new(Services, pipeline.Context.Backends, identity);
         Proxy = new(Services, pipeline.Context.Backends, identity, stopping);
         var configMap = identity is null ? null
             : new AuthenticationConfigMap(pipeline, identity, authorityPem ?? (() => ""));
@@ -28,4 +35,7 @@ internal sealed class Aggregator
     public AggregationProxy Proxy { get; }
 
     public AvailabilityMonitor Monitor { get; }
+
+    public IExtensionClient ExtensionsOf(InProcessClient local) =>
+        new ExtensionClient(local, () => _pipeline.Context.Kinds.Latest, Services, _remote);
 }

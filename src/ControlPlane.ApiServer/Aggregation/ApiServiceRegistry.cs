@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
@@ -16,7 +17,11 @@ internal sealed record Availability(bool IsAvailable, string Reason, string Mess
 /// <summary>An APIService as it is stored.</summary>
 /// <param name="Backend">Its <c>Service</c> is null for a local APIService.</param>
 internal sealed record ApiService(
-    string Name, string Uid, RemoteApi Api, BackendAddress Backend, Availability Availability);
+    string Name, string Uid, RemoteApi Api, BackendAddress Backend, Availability Availability)
+{
+    public ApiException Unavailable(string cause) => ApiErrors.ServiceUnavailable(
+        $"APIService {Name} is unavailable: {cause}; see: kubectl describe apiservice {Name}");
+}
 
 /// <summary>What this server last found out about an APIService.</summary>
 /// <param name="Resources">As in <see cref="RemoteApi"/>.</param>
@@ -65,6 +70,14 @@ internal sealed class ApiServiceRegistry(PipelineContext context)
     /// <summary>A server that cannot reach the backend must not disable it for a server that can.</summary>
     public bool IsAvailable(ApiService service) =>
         service.Availability.IsAvailable || ProbeOf(service) is { Availability.IsAvailable: true };
+
+    /// <exception cref="ApiException">503.</exception>
+    public void RequireAvailable(ApiService service)
+    {
+        if (IsAvailable(service)) return;
+        var cause = service.Availability.Message;
+        throw service.Unavailable(cause is "" ? "not checked yet" : cause);
+    }
 
     public ProbeOutcome? ProbeOf(ApiService service) =>
         _probes.GetValueOrDefault(service.Name) is { } probe && probe.IsAbout(service) ? probe : null;

@@ -129,9 +129,9 @@ internal sealed partial class AvailabilityMonitor(
 
     private async Task<JsonObject> GetAsync(ApiService service, string path, CancellationToken cancellationToken)
     {
-        var body = await pipeline.Context.Backends.GetAsync(
-            service.Backend, identity?.Client, path, headers => RemoteUserHeaders.Set(headers, Prober), ProbeTimeout,
-            cancellationToken);
+        var body = await pipeline.Context.Backends.SendAsync(
+            service.Backend, identity?.Client, path, null, headers => RemoteUserHeaders.Set(headers, Prober),
+            ProbeTimeout, cancellationToken);
         try
         {
             return DocumentReader.Parse(body, []);

@@ -45,25 +45,27 @@ internal sealed class BackendClient(TimeProvider time)
     public Task<byte[]> PostAsync(
         BackendAddress backend, ReadOnlyMemory<byte> json, TimeSpan timeout, CancellationToken cancellationToken) =>
         backend.Plugin is { } plugin ? Plugins.CallAsync(plugin, backend.Url, json, timeout, cancellationToken)
-        : CallAsync(backend, null, HttpMethod.Post, $"{backend.Url}?timeout={(int)timeout.TotalSeconds}s", request =>
-        {
-            request.Content = new ReadOnlyMemoryContent(json);
-            request.Content.Headers.ContentType = new("application/json");
-        }, timeout, cancellationToken);
+        : CallAsync(backend, null, HttpMethod.Post, $"{backend.Url}?timeout={(int)timeout.TotalSeconds}s",
+            request => request.Content = ContentOf(json), timeout, cancellationToken);
 
-    /// <summary>Gets a JSON document.</summary>
+    /// <summary>Gets a JSON document, or puts one and returns the response.</summary>
     /// <param name="path">Appended to the backend's URL.</param>
+    /// <param name="replacement">The JSON to put, or null.</param>
     /// <exception cref="BackendException">The call failed or timed out.</exception>
-    public Task<byte[]> GetAsync(
+    public Task<byte[]> SendAsync(
         BackendAddress backend,
         SslStreamCertificateContext? identity,
         string path,
+        ReadOnlyMemory<byte>? replacement,
         Action<HttpRequestHeaders> addHeaders,
         TimeSpan timeout,
         CancellationToken cancellationToken) =>
-        CallAsync(
-            backend, identity, HttpMethod.Get, backend.Url + path, request => addHeaders(request.Headers), timeout,
-            cancellationToken);
+        CallAsync(backend, identity, replacement is null ? HttpMethod.Get : HttpMethod.Put, backend.Url + path,
+            request =>
+            {
+                addHeaders(request.Headers);
+                if (replacement is { } json) request.Content = ContentOf(json);
+            }, timeout, cancellationToken);
 
     /// <summary>Returns a backend's connection pool, for immediate use. The caller must not dispose it.</summary>
     /// <param name="identity">The client certificate, or null.</param>
@@ -89,6 +91,9 @@ internal sealed class BackendClient(TimeProvider time)
         }
     }
 
+    private static ReadOnlyMemoryContent ContentOf(ReadOnlyMemory<byte> json) =>
+        new(json) { Headers = { ContentType = new MediaTypeHeaderValue("application/json") } };
+
     private async Task<byte[]> CallAsync(
         BackendAddress backend,
         SslStreamCertificateContext? identity,
@@ -100,7 +105,7 @@ internal sealed class BackendClient(TimeProvider time)
     {
         using var deadline = new CancellationTokenSource(timeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, deadline.Token);
-        var call = $"{(method == HttpMethod.Post ? "Post" : "Get")} \"{url}\"";
+        var call = $"{method.Method[0]}{method.Method[1..].ToLowerInvariant()} \"{url}\"";
         for (var attempt = 0; ; attempt++)
         {
             try

@@ -45,11 +45,16 @@ public sealed class InProcessClient : IResourceClient
         _caller = caller ?? Caller.Server;
     }
 
+    IExtensionClient? IResourceClient.Extensions => ExtensionsOf?.Invoke(this);
+
+    /// <summary>Set by the host, for the server's own identity only.</summary>
+    internal Func<InProcessClient, IExtensionClient>? ExtensionsOf { get; init; }
+
     /// <summary>Returns a client whose requests are authorized and admitted as another user.</summary>
     public InProcessClient For(Caller caller) => new(_pipeline, caller) { _term = _term };
 
     /// <summary>Returns a client whose writes fail unless this server is the leader of a term.</summary>
-    public InProcessClient InTerm(long term) => new(_pipeline, _caller) { _term = term };
+    public InProcessClient InTerm(long term) => new(_pipeline, _caller) { _term = term, ExtensionsOf = ExtensionsOf };
 
     /// <summary>Returns a client that adds the warnings of its writes to a list, and so is not thread-safe.</summary>
     public InProcessClient WarningTo(List<string> warnings) =>
@@ -200,6 +205,16 @@ public sealed class InProcessClient : IResourceClient
         RunAsync(AccessTo("create", offer, OfferResponse.Subresource), () => _pipeline.RespondToOfferAsync(
             offer, OfferResponse.Parse(Parse(JsonBytes.Of(response.ToDocument())), offer.Name),
             RequestOf(query), cancellationToken));
+
+    internal Task<JsonObject> GetScaleAsync(ResourceKey key, CancellationToken cancellationToken) =>
+        RunAsync(AccessTo("get", key, "scale"), async () => Scales.Of(
+            (await _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument(), key.Resource));
+
+    internal Task UpdateScaleAsync(
+        ResourceKey key, JsonObject scale, WriteQuery query, CancellationToken cancellationToken) =>
+        RunAsync(AccessTo("update", key, "scale"), () => _pipeline.ScaleAsync(
+            key, RequestOf(query), _ => scale.DeepClone().AsObject(), isApply: false, cancellationToken),
+            JsonBytes.Of(scale));
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);
 

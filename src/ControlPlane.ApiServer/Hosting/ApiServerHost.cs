@@ -72,7 +72,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         _sessions = sessions;
         _authenticator = identities.Authenticator;
         Addresses = addresses;
-        Client = new InProcessClient(pipeline);
+        Client = new InProcessClient(pipeline) { ExtensionsOf = aggregator.ExtensionsOf };
         Logs = logs;
         Tokens = identities.Issuer;
         Revocations = identities.Revocations;

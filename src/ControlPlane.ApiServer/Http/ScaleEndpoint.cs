@@ -1,5 +1,3 @@
-using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
@@ -38,8 +36,8 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, Re
     {
         using var sent = await bodies.ReadDocumentAsync(http.Request, Scales.Kind.Kind, cancellationToken);
         DocumentReader.RequireKind(sent.Content, Scales.Kind);
-        return await ChangeAsync(
-            http.Request.WriteRequest(caller, "UpdateOptions", sent.Duplicates), target, _ => sent.Content,
+        return await pipeline.ScaleAsync(
+            target.Key, http.Request.WriteRequest(caller, "UpdateOptions", sent.Duplicates), _ => sent.Content,
             isApply: false, cancellationToken);
     }
 
@@ -52,35 +50,8 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, Re
         using var patch = await bodies.ReadPatchAsync(http.Request, kind, cancellationToken);
         var request = http.Request.PatchRequest(caller, kind, []);
         var configuration = kind == PatchKind.Apply ? ServerSideApply.ConfigurationOf(patch.Content, request) : null;
-        return await ChangeAsync(
-            request, target, scale => configuration ?? Patch.Apply(kind, scale, patch.Content, target.Resource),
+        return await pipeline.ScaleAsync(
+            target.Key, request, scale => configuration ?? Patch.Apply(kind, scale, patch.Content, target.Resource),
             isApply: configuration is not null, cancellationToken);
     }
-
-    private Task<ResourceObject> ChangeAsync(
-        WriteRequest request,
-        RequestTarget target,
-        Func<JsonObject, JsonObject> change,
-        bool isApply,
-        CancellationToken cancellationToken) =>
-        pipeline.ChangeAsync(target.Key, null, request with { Tracking = TrackingMode.Recorded, IsScale = true },
-        existing =>
-        {
-            var paths = Scales.PathsOf(target.Resource);
-            var scale = Scales.Of(existing, target.Resource);
-            var updated = (JsonObject)existing.DeepClone();
-            var wanted = request.ManagerOf(target.Resource, "scale", pipeline.Context.Now)
-                .Scale(updated, paths.SpecReplicas.AsSpan(), scale, change(scale), isApply ? request.Force : null);
-            Scales.SetReplicas(updated, wanted, target.Resource);
-            // Apply the caller's preconditions, if any.
-            var metadata = updated.Metadata();
-            var given = wanted.Metadata();
-            metadata.Remove("resourceVersion");
-            foreach (var field in (ReadOnlySpan<string>)["resourceVersion", "uid"])
-            {
-                if (given.Text(field) is { Length: > 0 } expected) metadata[field] = expected;
-            }
-
-            return updated;
-        }, cancellationToken);
 }

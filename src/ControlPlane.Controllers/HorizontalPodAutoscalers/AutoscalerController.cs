@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Pods;
@@ -16,8 +18,8 @@ using ControlPlane.Controllers.Runtime;
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
 /// <summary>
-/// Evaluates every HorizontalPodAutoscaler periodically. Not a plain reconciler, because pod metrics are fetched from
-/// the agents rather than from a cache.
+/// Evaluates every HorizontalPodAutoscaler periodically. Not a plain reconciler, because metrics are fetched from
+/// agents and adapters rather than from a cache.
 /// </summary>
 internal sealed class AutoscalerController : KeyedController<ObjectName>
 {
@@ -27,18 +29,20 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
     private readonly Informer _autoscalers;
     private readonly ImmutableArray<Informer> _informers;
     private readonly PlanExecutor _executor;
+    private readonly BackgroundReads<AutoscalerInputs> _reads;
     private readonly ConcurrentDictionary<ObjectName, (string Uid, ScaleHistory Memory)> _histories = [];
 
     public AutoscalerController(ControllerContext context, string name, int workers) : base(context, name, workers)
     {
         _executor = new(context.Client, context.Events, name);
+        _reads = new(key => Queue.Add(key));
         _autoscalers = context.Informers.For(HorizontalPodAutoscaler.Resource);
         _informers =
         [
             _autoscalers, .. new[]
             {
                 Pod.Resource, Deployment.Resource, ReplicaSet.Resource, StatefulSet.Resource,
-                ReplicationController.Resource,
+                ReplicationController.Resource, ConfigMap.Resource,
             }.Select(context.Informers.For),
         ];
         _autoscalers.OnChange(change =>
@@ -65,17 +69,49 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
         if (world.Get<HorizontalPodAutoscaler>(key.Namespace, key.Name) is not { } autoscaler)
         {
             _histories.TryRemove(key, out _);
+            _reads.Forget(key);
             return SyncResult.Done();
         }
 
         var uid = autoscaler.Metadata.Uid;
+        var switches = world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name);
+        var reader = new AutoscalerReader(
+            Context.Client, autoscaler, ClusterFeature.ExtendedAutoscaling.IsEnabledIn(switches));
+        var spec = JsonSerializer.SerializeToNode(autoscaler, HorizontalPodAutoscaler.TypeInfo)!["spec"]!;
+        var inputs = _reads.Poll(
+            key, uid + spec.ToJsonString(), canceled => reader.ReadAsync(world, canceled), cancellationToken);
+        if (inputs is null) return SyncResult.Done(keepsBackoff: true);
+
+        // A built-in target's status may have changed while the metrics were read, and that is no conflict.
+        if (ScaledObject.Find(world, autoscaler, out _) is { } latest && latest.Replicas == inputs.Target?.Replicas)
+        {
+            inputs = inputs with { Target = latest };
+        }
+
         var (_, history) = _histories.AddOrUpdate(
             key, _ => (uid, new()), (_, known) => known.Uid == uid ? known : (uid, new()));
-        var target = ScaledObject.Find(world, autoscaler, out var problem);
-        var metrics = target is null
-            ? PodMetricsSnapshot.None(problem)
-            : await ReadMetricsAsync(key.Namespace!, target.Query, cancellationToken);
-        var round = new AutoscalerSync(autoscaler, world, target, problem, metrics, history);
+        var round = new AutoscalerSync(autoscaler, world, inputs, history);
+        if (round.Change is var (from, to, _) && inputs.Target?.Extension is { } scale)
+        {
+            try
+            {
+                await scale.UpdateAsync(to, Name, cancellationToken);
+                history.RecordChange(world.Now, from, to);
+            }
+            catch (ApiException rejection)
+            {
+                if (rejection.IsConflict) return SyncResult.Failed();
+                await _executor.ExecuteAsync(round.AfterRejection(rejection.Message), cancellationToken);
+                return SyncResult.Done(Period);
+            }
+        }
+
+        return await ExecuteAsync(round, history, world.Now, cancellationToken);
+    }
+
+    private async Task<SyncResult> ExecuteAsync(
+        AutoscalerSync round, ScaleHistory history, DateTimeOffset now, CancellationToken cancellationToken)
+    {
         var outcome = await _executor.ExecuteAsync(round.ToPlan(), cancellationToken);
         if (outcome is PlanOutcome.Rejected rejected)
         {
@@ -89,24 +125,9 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
         if (round.Change is var (from, to, _)
             && outcome.Writes.Keys.Any(kind => kind != HorizontalPodAutoscaler.Resource.Kind))
         {
-            history.RecordChange(world.Now, from, to);
+            history.RecordChange(now, from, to);
         }
 
         return outcome is PlanOutcome.Outdated ? SyncResult.Failed() : SyncResult.Done(Period);
-    }
-
-    private async Task<PodMetricsSnapshot> ReadMetricsAsync(
-        string @namespace, string selector, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var list = await Context.Client.ListAsync(
-                PodMetricsSnapshot.Resource, new(@namespace, selector), cancellationToken);
-            return PodMetricsSnapshot.From(list.Items.Select(item => item.ToDocument()));
-        }
-        catch (ApiException rejected)
-        {
-            return PodMetricsSnapshot.None(rejected.Status.Message);
-        }
     }
 }

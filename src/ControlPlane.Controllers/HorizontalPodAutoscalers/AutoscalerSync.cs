@@ -1,6 +1,7 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Selectors;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
@@ -14,23 +15,21 @@ internal sealed class AutoscalerSync
     private readonly Plan _plan = new();
     private HorizontalPodAutoscalerStatus _status;
 
-    /// <param name="target">The scale target, or null if it was not found.</param>
-    /// <param name="problem">The reason why the target was not found.</param>
-    public AutoscalerSync(HorizontalPodAutoscaler autoscaler, World world, ScaledObject? target, string problem,
-        PodMetricsSnapshot metrics, ScaleHistory history)
+    public AutoscalerSync(
+        HorizontalPodAutoscaler autoscaler, World world, AutoscalerInputs inputs, ScaleHistory history)
     {
         _autoscaler = autoscaler;
         _world = world;
         _history = history;
         _status = autoscaler.Status;
-        if (target is null) ReportMissingTarget(problem);
-        else Decide(target, metrics);
+        if (inputs.Target is { } target) Decide(target, inputs);
+        else ReportMissingTarget(inputs.Problem);
     }
 
-    /// <summary>The replica change that <see cref="ToPlan"/> makes, or null if there is none.</summary>
+    /// <summary>The replica change, or null if there is none.</summary>
     public (int From, int To, string Reason)? Change { get; private set; }
 
-    /// <summary>Returns the plan: the replica change, if any, followed by events and the status.</summary>
+    /// <summary>Returns the plan: the change of a built-in target, if any, followed by events and the status.</summary>
     public Plan ToPlan() => _plan.SetStatus(_autoscaler, _autoscaler with { Status = _status });
 
     /// <summary>Returns the event and status to write after the server has rejected the replica change.</summary>
@@ -52,7 +51,7 @@ internal sealed class AutoscalerSync
             $"the HPA controller was unable to get the target's current scale: {problem}");
     }
 
-    private void Decide(ScaledObject target, PodMetricsSnapshot metrics)
+    private void Decide(ScaledObject target, AutoscalerInputs inputs)
     {
         SetCondition("AbleToScale", true, "SucceededGetScale",
             "the HPA controller was able to get the target's current scale");
@@ -71,7 +70,7 @@ internal sealed class AutoscalerSync
             Scale(target, spec.MaxReplicas, "Current number of replicas above Spec.MaxReplicas");
         }
         else if (current < minReplicas) Scale(target, minReplicas, "Current number of replicas below Spec.MinReplicas");
-        else if (Propose(target, metrics) is var (proposed, metric))
+        else if (Propose(target, inputs) is var (proposed, metric))
         {
             var wanted = Limit(current, proposed, minReplicas);
             Scale(target, wanted, proposed > current ? $"{metric} above target" : "All metrics below target");
@@ -79,12 +78,24 @@ internal sealed class AutoscalerSync
     }
 
     // Returns the highest replica count that any metric proposes, or null if the metrics are insufficient.
-    private (int Replicas, string Metric)? Propose(ScaledObject target, PodMetricsSnapshot metrics)
+    private (int Replicas, string Metric)? Propose(ScaledObject target, AutoscalerInputs inputs)
     {
+        if (target.Selector.Length == 0)
+        {
+            const string Message = "the HPA target's scale is missing a selector; set labelSelectorPath in its "
+                + "definition, and fill that field";
+            _plan.Event(_autoscaler, "Warning", "SelectorRequired", Message);
+            SetCondition("ScalingActive", false, "InvalidSelector", Message);
+            return null;
+        }
+
+        var selector = LabelSelector.Parse(target.Selector);
         var pods = _world.All<Pod>(_autoscaler.Metadata.Namespace)
-            .Where(pod => target.Selector.Matches(pod.Metadata.Labels)).ToList();
+            .Where(pod => selector.Matches(pod.Metadata.Labels)).ToList();
         var results = _autoscaler.Spec.Metrics
-            .Select(metric => MetricResult.Of(metric, target.Replicas, pods, metrics, _world.Now)).ToList();
+            .Select((metric, index) => inputs.Samples.ElementAtOrDefault(index) is { } sample
+                ? AdapterMetrics.Evaluate(metric, target, pods, sample)
+                : MetricResult.Of(metric, target.Replicas, pods, inputs.Resources, _world.Now)).ToList();
         _status = _status with { CurrentMetrics = [.. results.Select(result => result.Status)] };
         var failures = results.Where(result => result.Replicas is null).ToList();
         foreach (var failure in failures) _plan.Event(_autoscaler, "Warning", failure.Reason, failure.Message);
@@ -129,7 +140,10 @@ internal sealed class AutoscalerSync
         if (stabilized > current)
         {
             var most = _autoscaler.Spec.MaxReplicas;
-            var bound = _history.Bound(_world.Now, current, up, isUp: true);
+            // Without a behavior, Kubernetes applies its older rule and not the default policies.
+            var bound = _autoscaler.Spec.Behavior is null
+                ? (int)Math.Clamp(2L * current, 4, int.MaxValue)
+                : _history.Bound(_world.Now, current, up, isUp: true);
             if (stabilized > Math.Min(most, bound))
             {
                 return Limited(Math.Min(most, bound), most > bound ? "ScaleUpLimit" : "TooManyReplicas", most > bound
@@ -164,7 +178,7 @@ internal sealed class AutoscalerSync
         _status = _status with { DesiredReplicas = wanted };
         if (wanted == target.Replicas) return;
         Change = (target.Replicas, wanted, reason);
-        target.Scale(_plan, wanted);
+        target.Scale?.Invoke(_plan, wanted);
         SetCondition("AbleToScale", true, "SucceededRescale",
             $"the HPA controller was able to update the target scale to {wanted}");
         _plan.Event(_autoscaler, "Normal", "SuccessfulRescale", $"New size: {wanted}; reason: {reason}");

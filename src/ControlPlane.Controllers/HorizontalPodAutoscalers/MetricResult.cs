@@ -14,30 +14,26 @@ namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 internal sealed record MetricResult(
     int? Replicas, string Name, MetricStatus Status, string Reason = "", string Message = "", string Failure = "")
 {
+    /// <summary>Evaluates a <c>Resource</c> or <c>ContainerResource</c> metric.</summary>
     public static MetricResult Of(
         MetricSpec metric, int replicas, IReadOnlyCollection<Pod> pods, PodMetricsSnapshot metrics, DateTimeOffset now)
     {
         var isContainer = metric.Type == "ContainerResource";
         if ((isContainer ? metric.ContainerResource : metric.Resource) is not { Target: { } target } source)
         {
-            return Failed($"FailedGet{metric.Type}Metric", $"metrics of type {metric.Type} are not measured here",
+            return Failed($"FailedGet{metric.Type}Metric", "the metric has no source or no target",
                 $"failed to get {metric.Type.ToLowerInvariant()} metric value: ");
         }
 
         var goal = target.AverageUtilization is { } percent
             ? new MetricGoal(IsPercentage: true, percent)
-            : new(IsPercentage: false, Quantity.TryParse(target.AverageValue ?? "", out var value)
-                ? Math.Max(1, value.MilliValue) : 1);
+            : MetricGoal.Of(target.AverageValue);
         var kind = isContainer ? "container resource" : "resource";
         try
         {
-            if (pods.Count == 0)
-            {
-                throw new MetricException("no pods returned by selector while calculating replica count");
-            }
-
+            if (pods.Count == 0) throw MetricException.NoPods();
             var proposal = ReplicaProposal.Of(replicas, metrics.Measure(pods, source, now), goal)
-                ?? throw new MetricException("did not receive metrics for targeted pods (pods might be unready)");
+                ?? throw MetricException.NoReadyPods();
             var current = new ResourceMetricStatus(source.Name, source.Container, new(
                 goal.IsPercentage ? (int)Math.Min(proposal.Current, int.MaxValue) : null,
                 Quantity.FromMilli(proposal.AverageMilli).ToString()));
@@ -57,6 +53,6 @@ internal sealed record MetricResult(
         }
     }
 
-    private static MetricResult Failed(string reason, string message, string prefix) =>
+    public static MetricResult Failed(string reason, string message, string prefix) =>
         new(null, "", new MetricStatus(), reason, message, prefix + message);
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
@@ -34,9 +33,8 @@ internal sealed class PodMetricsSnapshot
         foreach (var document in documents)
         {
             document.TryGetTime(out var at, "timestamp");
-            _ = double.TryParse(document.Text("window").TrimEnd('s'), CultureInfo.InvariantCulture, out var window);
-            metrics._byPod[document.Text("metadata", "name")] = new(
-                at, Saturating.Seconds(window), [.. document.Items("containers")]);
+            _ = GoDuration.TryParse(document.Text("window"), out var window);
+            metrics._byPod[document.Text("metadata", "name")] = new(at, window, [.. document.Items("containers")]);
         }
 
         return metrics;
@@ -120,4 +118,10 @@ internal sealed class PodMetricsSnapshot
 }
 
 /// <summary>A metric could not be evaluated. The message matches that of Kubernetes.</summary>
-internal sealed class MetricException(string message) : Exception(message);
+internal sealed class MetricException(string message) : Exception(message)
+{
+    public static MetricException NoPods() => new("no pods returned by selector while calculating replica count");
+
+    public static MetricException NoReadyPods() =>
+        new("did not receive metrics for targeted pods (pods might be unready)");
+}

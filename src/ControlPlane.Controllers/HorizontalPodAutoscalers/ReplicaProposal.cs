@@ -34,11 +34,14 @@ internal readonly record struct ReplicaProposal(int Replicas, long Current, long
             if (ratio > 1 != isScaleUp) return With(replicas);
         }
 
-        if (Math.Abs(1 - ratio) <= Tolerance) return With(replicas);
+        if (IsWithinTolerance(ratio)) return With(replicas);
         var sum = (int)Math.Min(Math.Ceiling(ratio * measured.Count), int.MaxValue);
         // Pods that have not been created yet are not counted, which could reverse the direction of scaling.
         return With(isScaleUp ? Math.Max(sum, replicas) : Math.Min(sum, replicas));
     }
+
+    /// <param name="ratio">The current value divided by the target.</param>
+    public static bool IsWithinTolerance(double ratio) => ratio is >= 1 - Tolerance and <= 1 + Tolerance;
 
     private static long FullUsageOf(MeasuredPod pod, MetricGoal goal) => goal.IsPercentage
         ? (long)(pod.RequestedMilli * (Math.Max(100.0, goal.Target) / 100))
@@ -47,6 +50,8 @@ internal readonly record struct ReplicaProposal(int Replicas, long Current, long
     private static double ValueOf(List<MeasuredPod> pods, MetricGoal goal)
     {
         var used = pods.Sum(pod => (double)pod.UsedMilli!.Value);
-        return goal.IsPercentage ? used * 100 / pods.Sum(pod => (double)pod.RequestedMilli) : used / pods.Count;
+        // Kubernetes divides integers, which decides the count when usage is an exact multiple of the target.
+        return Math.Truncate(
+            goal.IsPercentage ? used * 100 / pods.Sum(pod => (double)pod.RequestedMilli) : used / pods.Count);
     }
 }

@@ -33,13 +33,19 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         .Watches<ReplicationController>((controller, world) => Covering(
             world, controller.Metadata.Namespace, controller.Spec.Template.Metadata.Labels));
 
-    public Plan Reconcile(PodDisruptionBudget resource, World world)
+    public Plan Reconcile(PodDisruptionBudget resource, World world) =>
+        Reconcile(resource, world, PodsOf(resource, world), OwnerScales.None);
+
+    internal static List<Pod> PodsOf(PodDisruptionBudget budget, World world) =>
+        [.. world.All<Pod>(budget.Metadata.Namespace).Where(pod => budget.Covers(pod.Metadata.Labels))];
+
+    /// <param name="pods">The result of <see cref="PodsOf"/>.</param>
+    internal static Plan Reconcile(PodDisruptionBudget resource, World world, List<Pod> pods, OwnerScales scales)
     {
         var plan = new Plan();
-        var pods = world.All<Pod>(resource.Metadata.Namespace).Where(pod => resource.Covers(pod.Metadata.Labels))
-            .ToList();
+        if (scales.Failure is { } failure) return AllowNothing(resource, failure, world.Now);
         if (pods.Count == 0) plan.Event(resource, "Normal", "NoPods", "No matching pods found");
-        var (expected, desired) = ExpectedCounts(plan, resource, world, pods);
+        var (expected, desired) = ExpectedCounts(plan, resource, world, pods, scales);
         var disrupted = Unconfirmed(plan, resource, world.Now, pods);
         var healthy = pods.Count(
             pod => pod.IsReady && !pod.Metadata.IsBeingDeleted && !disrupted.ContainsKey(pod.Metadata.Name));
@@ -67,6 +73,27 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         });
     }
 
+    // The other fields keep their values, as in Kubernetes.
+    private static Plan AllowNothing(PodDisruptionBudget budget, string failure, DateTimeOffset now) => new Plan()
+        .Event(budget, "Warning", "CalculateExpectedPodCountFailed",
+            $"Failed to calculate the number of expected pods: {failure}")
+        .SetStatus(budget, budget with
+        {
+            Status = budget.Status with
+            {
+                DisruptionsAllowed = 0,
+                Conditions = budget.Status.Conditions.Set(new()
+                {
+                    Type = "DisruptionAllowed",
+                    Status = "False",
+                    Reason = "SyncFailed",
+                    Message = failure,
+                    ObservedGeneration = budget.Status.ObservedGeneration,
+                    LastTransitionTime = now,
+                }),
+            },
+        });
+
     private static IEnumerable<ObjectName> Covering(
         World world, string? @namespace, IReadOnlyDictionary<string, string>? labels) =>
         world.All<PodDisruptionBudget>(@namespace)
@@ -75,35 +102,36 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
 
     // Returns the expected pod count and the number that must be healthy.
     private static (int Expected, int Desired) ExpectedCounts(
-        Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
+        Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods, OwnerScales scales)
     {
         if (budget.Spec.MaxUnavailable is { } missing)
         {
-            var expected = ExpectedScale(plan, budget, world, pods);
+            var expected = ExpectedScale(plan, budget, world, pods, scales);
             return (expected, Math.Max(0, expected - missing.CountOf(expected, roundsUp: true)));
         }
 
         if (budget.Spec.MinAvailable is not { } least) return (pods.Count, 0);
         if (least.Text is null) return (pods.Count, least.Number);
-        var wanted = ExpectedScale(plan, budget, world, pods);
+        var wanted = ExpectedScale(plan, budget, world, pods, scales);
         return (wanted, least.CountOf(wanted, roundsUp: true));
     }
 
     // The expected count comes from the owners' replica counts, not from the pods that exist.
-    private static int ExpectedScale(Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
+    private static int ExpectedScale(
+        Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods, OwnerScales scales)
     {
         var owners = new Dictionary<string, int>(StringComparer.Ordinal);
         var hasOthers = false;
         foreach (var pod in pods)
         {
-            if (OwnerOf(world, pod) is var (uid, replicas)) owners[uid] = replicas;
+            if ((OwnerOf(world, pod) ?? scales.OwnerOf(pod)) is var (uid, replicas)) owners[uid] = replicas;
             else hasOthers = true;
         }
 
         if (hasOthers)
         {
             plan.Event(budget, "Warning", "UnmanagedPods",
-                "pods not owned by a Deployment, ReplicaSet, StatefulSet or ReplicationController are not counted;"
+                "pods whose controller has no scale subresource are not counted;"
                     + " to protect them, set minAvailable to a number");
         }
 

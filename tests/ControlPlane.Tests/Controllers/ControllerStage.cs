@@ -176,7 +176,7 @@ internal sealed class ControllerStage : IScenarioTarget
 
             var world = new ApiWorld(_api, now);
             var target = ScaledObject.Find(world, autoscaler, out var problem);
-            var round = new AutoscalerSync(autoscaler, world, target, problem, results, memory);
+            var round = new AutoscalerSync(autoscaler, world, new(target, problem, results, []), memory);
             Execute("horizontal-pod-autoscaler", round.ToPlan());
             if (round.Change is var (from, to, _)) memory.RecordChange(now, from, to);
         }

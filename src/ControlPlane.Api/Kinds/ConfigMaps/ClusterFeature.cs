@@ -84,6 +84,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Do not count a pod that another queue preempts against its Job's backoffLimit",
         check: "Give a Job that must not run twice `backoffLimit: 0`");
 
+    internal static ClusterFeature ExtendedAutoscaling { get; } = Add(ProductRelease.V04, "extended-autoscaling",
+        "Autoscale custom kinds, and read metrics from adapters",
+        check: "Check `kubectl get hpa -A`: autoscalers with such a target or metric start to scale, also down");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

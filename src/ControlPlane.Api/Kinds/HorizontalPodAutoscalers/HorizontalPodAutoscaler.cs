@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 
-/// <summary>Scales a workload's replica count based on its resource usage.</summary>
+/// <summary>Scales a workload's replica count based on its resource usage or other metrics.</summary>
 public sealed record HorizontalPodAutoscaler : IResource<HorizontalPodAutoscaler>
 {
     public static ResourceDescriptor Resource { get; } =
@@ -42,17 +42,51 @@ public sealed record ScaleTarget(string? ApiVersion = null, string Kind = "", st
 /// <summary>A metric to scale on.</summary>
 /// <param name="Type"><c>Resource</c>, <c>ContainerResource</c>, <c>Pods</c>, <c>Object</c> or <c>External</c>.</param>
 public sealed record MetricSpec(
-    string Type = "", ResourceMetric? Resource = null, ResourceMetric? ContainerResource = null);
+    string Type = "", ResourceMetric? Resource = null, ResourceMetric? ContainerResource = null)
+{
+    /// <summary>A metric of each pod, from <c>custom.metrics.k8s.io</c>.</summary>
+    public AdapterMetric? Pods { get; init; }
+
+    /// <summary>A metric of one object, from <c>custom.metrics.k8s.io</c>.</summary>
+    [JsonPropertyName("object")]
+    public AdapterMetric? OfObject { get; init; }
+
+    /// <summary>A metric from <c>external.metrics.k8s.io</c>, such as the length of a queue.</summary>
+    public AdapterMetric? External { get; init; }
+}
+
+/// <summary>A metric that an adapter serves, and its target.</summary>
+public sealed record AdapterMetric
+{
+    public MetricIdentifier Metric { get; init => field = value ?? new(); } = new();
+
+    /// <summary>Set only for the type <c>Object</c>.</summary>
+    public ScaleTarget? DescribedObject { get; init; }
+
+    public MetricTarget Target { get; init => field = value ?? new(); } = new();
+}
+
+public sealed record MetricIdentifier
+{
+    public string Name { get; init => field = value ?? ""; } = "";
+
+    /// <summary>Selects among the metric's series. Null selects all.</summary>
+    public LabelSelectorSpec? Selector { get; init; }
+}
 
 /// <summary>A resource metric and its target.</summary>
 /// <param name="Name"><c>cpu</c> or <c>memory</c>.</param>
 /// <param name="Container">The container to measure, or null for the whole pod.</param>
 public sealed record ResourceMetric(string Name = "", string? Container = null, MetricTarget? Target = null);
 
-/// <summary>A metric's target. Exactly one of the two values is set.</summary>
+/// <summary>A metric's target. One of the values is set.</summary>
 /// <param name="AverageUtilization">A percentage of the pods' requests.</param>
 /// <param name="AverageValue">A quantity per pod.</param>
-public sealed record MetricTarget(string Type = "", int? AverageUtilization = null, string? AverageValue = null);
+public sealed record MetricTarget(string Type = "", int? AverageUtilization = null, string? AverageValue = null)
+{
+    /// <summary>A quantity that does not depend on the number of pods.</summary>
+    public string? Value { get; init; }
+}
 
 /// <summary>The rate limits for scaling. A null direction uses Kubernetes' defaults.</summary>
 public sealed record ScaleBehavior(ScaleRules? ScaleUp = null, ScaleRules? ScaleDown = null);
@@ -89,14 +123,36 @@ public sealed record HorizontalPodAutoscalerStatus
 }
 
 public sealed record MetricStatus(
-    string Type = "", ResourceMetricStatus? Resource = null, ResourceMetricStatus? ContainerResource = null);
+    string Type = "", ResourceMetricStatus? Resource = null, ResourceMetricStatus? ContainerResource = null)
+{
+    public AdapterMetricStatus? Pods { get; init; }
+
+    [JsonPropertyName("object")]
+    public AdapterMetricStatus? OfObject { get; init; }
+
+    public AdapterMetricStatus? External { get; init; }
+}
+
+public sealed record AdapterMetricStatus
+{
+    public MetricIdentifier Metric { get; init => field = value ?? new(); } = new();
+
+    /// <summary>Set only for the type <c>Object</c>.</summary>
+    public ScaleTarget? DescribedObject { get; init; }
+
+    public MetricValue Current { get; init => field = value ?? new(); } = new();
+}
 
 public sealed record ResourceMetricStatus(string Name = "", string? Container = null, MetricValue? Current = null);
 
 /// <summary>A metric's current value.</summary>
 /// <param name="AverageUtilization">A percentage of the pods' requests.</param>
 /// <param name="AverageValue">A quantity per pod.</param>
-public sealed record MetricValue(int? AverageUtilization = null, string? AverageValue = null);
+public sealed record MetricValue(int? AverageUtilization = null, string? AverageValue = null)
+{
+    /// <summary>A quantity that does not depend on the number of pods.</summary>
+    public string? Value { get; init; }
+}
 
 [JsonSerializable(typeof(HorizontalPodAutoscaler))]
 internal sealed partial class HorizontalPodAutoscalerJson : JsonSerializerContext;

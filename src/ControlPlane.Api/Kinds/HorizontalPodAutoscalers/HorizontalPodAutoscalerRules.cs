@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Rules;
@@ -87,10 +88,16 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
 
     private static string Target(JsonObject metric, JsonObject? measured)
     {
-        var name = metric.Text("type") == "ContainerResource" ? "containerResource" : "resource";
-        // Other metric types are not collected.
+        var name = JsonNamingPolicy.CamelCase.ConvertName(metric.Text("type"));
         if (metric.Object(name) is not { } source) return Unknown;
         var current = measured.Object(name, "current");
+        if (source.Has("metric"))
+        {
+            var field = source.At("target", "averageValue") is null ? "value" : "averageValue";
+            var suffix = field == "averageValue" && name != "pods" ? " (avg)" : "";
+            return $"{current.At(field)?.ToString() ?? Unknown}/{source.At("target", field)}{suffix}";
+        }
+
         return source.At("target", "averageValue") is { } value
             ? $"{source.Text("name")}: {current.At("averageValue")?.ToString() ?? Unknown}/{value}"
             : $"{source.Text("name")}: {Percent(current)}/{Percent(source.Object("target"))}";

@@ -41,6 +41,9 @@ public sealed class FieldWarningTests
     [InlineData("sc", "provisioner: a.example/b, parameters: {a: b}", "")]
     [InlineData("hpa", Target + "apps/v1}, behavior: {scaleUp: {tolerance: '0.1'}}}", "")]
     [InlineData("hpa", Target + "a.example/v1}}", "scaleTargetRef")]
+    [InlineData("hpa", Target + "batch/v1}}", "scaleTargetRef")]
+    [InlineData("hpa", Target + "apps/v1}, metrics: [{type: External, "
+        + "external: {metric: {name: m}, target: {type: Value, value: 5}}}]}", "metrics")]
     [InlineData("hpa.v1.autoscaling", Target + "a.example/v1}}", "scaleTargetRef")]
     [InlineData("hpa", Target + "apps/v1}, metrics: [{type: Resource, "
         + "resource: {name: ephemeral-storage, target: {type: Utilization, averageUtilization: 5}}}]}", "name")]
