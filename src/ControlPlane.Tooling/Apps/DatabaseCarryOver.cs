@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Tooling.Apps;
@@ -28,7 +29,7 @@ internal static class DatabaseCarryOver
         AppVersion promoted, AppVersion source, AppVersion? target, JsonObject config, TerminalWriter output)
     {
         var databases = AppDatabase.AllOf(target);
-        foreach (var offered in AppDatabase.AllOf(source))
+        foreach (var offered in AppDatabase.AllOf(source).Select(one => MovedTo(promoted.Namespace, one)))
         {
             var engine = offered.Engine.Name;
             if (AppDatabase.Find(target, offered.Engine) is { } own)
@@ -48,6 +49,18 @@ internal static class DatabaseCarryOver
         }
 
         return With(promoted, databases);
+    }
+
+    // A pod can pull only its own namespace's images from the cluster's registry.
+    private static AppDatabase MovedTo(string @namespace, AppDatabase database)
+    {
+        var settings = database.Settings.DeepClone().AsObject();
+        if (settings.Text("image").Split('/', 3) is [ImageTag.RegistryHost, _, var name])
+        {
+            settings["image"] = $"{ImageTag.RegistryHost}/{@namespace}/{name}";
+        }
+
+        return database with { Namespace = @namespace, Settings = settings };
     }
 
     private static AppVersion With(AppVersion version, List<AppDatabase> databases)

@@ -112,6 +112,15 @@ public sealed class AppServicesTests : IDisposable
     }
 
     [Fact]
+    public void A_promoted_database_has_the_image_of_its_own_namespace()
+    {
+        var source = App("databases: {redis: {version: 8, image: 'controlplane.internal/default/redis:8'}}");
+        var promoted = DatabaseCarryOver.ForPromotion(
+            source with { Namespace = "live" }, source, null, [], TerminalWriter.Null);
+        Assert.Equal("controlplane.internal/live/redis:8", AppDatabase.AllOf(promoted)[0].Settings.Text("image"));
+    }
+
+    [Fact]
     public void A_databases_setting_overwrites_a_users_edit_only_when_it_changes()
     {
         var set = AppDatabase.AllOf(App(Postgres))[0].StatefulSetOf(null);
