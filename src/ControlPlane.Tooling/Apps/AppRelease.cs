@@ -33,6 +33,7 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
                 UserId = data.Number("runAsUser"),
                 IsAdopted = data.Flag("adopted") == true,
                 IsHeadless = data.Flag("headless") == true,
+                HasLegacyDefaults = data.Flag("legacyDefaults") ?? true,
             };
             return new((int)(data.Number("number") ?? 0), version, data.Text("description"), data.Text("user"),
                 document.Text("metadata", "creationTimestamp"));
@@ -60,6 +61,7 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             ["runAsUser"] = Version.UserId,
             ["adopted"] = Version.IsAdopted,
             ["headless"] = Version.IsHeadless,
+            ["legacyDefaults"] = Version.HasLegacyDefaults,
         };
         if (Time.Length > 0) json["time"] = Time;
         return json;

@@ -27,6 +27,9 @@ internal sealed record AppReleaser(
 {
     private const int RetainedCount = 10;
 
+    /// <summary>Null if the caller has no way to pods. Only their agents check new ones then.</summary>
+    public PodRequester? Requester { get; init; }
+
     /// <summary>Releases the image, processes, settings and config of an earlier release again.</summary>
     /// <param name="number">Null for the release before the current one.</param>
     public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop) => ReleaseAsync(async () =>
@@ -50,16 +53,20 @@ internal sealed record AppReleaser(
         AppRollout? rollout = null;
         AppRelease release;
         List<string> deleted;
+        List<string> changes;
         try
         {
             // The dry runs find a missing permission or an invalid value before any pod changes.
             var request = await prepare();
             var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
+            var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
+            request = request with { Version = baseline.Complete(request.Version) };
             await AppRollout.ValidateAsync(Store, request.Version, stop);
             request = await DatabaseProvisioner.Of(this, held, request).ProvideAsync(request, current?.Version, stop);
             var version = request.Version with { ConfigSecret = await SnapshotAsync(request.Config, stop) };
             var changesConfig = !JsonNode.DeepEquals(await Store.ConfigAsync(null, stop), request.Config);
             if (changesConfig) await SaveConfigAsync(request.Config, stop, isDryRun: true);
+            changes = [.. baseline.ChangesTo(version, request.Config)];
             release = new((current?.Number ?? 0) + 1, version, request.Description, User);
             await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop, isDryRun: true);
             rollout = new(this, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
@@ -72,24 +79,7 @@ internal sealed record AppReleaser(
         }
         catch (Exception failure) when (failure is CommandException or ApiException)
         {
-            var outcome = "Nothing was rolled out.";
-            try
-            {
-                await held.RenewAsync(stop);
-
-                // The renewal has proved that the lock is still ours. Otherwise its new holder does the revert.
-                if (rollout is not null) outcome = await rollout.RevertAsync(stop);
-                await PruneAsync(RetainedCount, stop);
-                await held.UnlockAsync(stop);
-            }
-            catch (ApiException second)
-            {
-                outcome = $"The cleanup failed too ({second.Message}); the cluster reverts this release.";
-            }
-
-            throw failure is CommandException known
-                ? new CommandException(known.Summary, [.. known.Details, outcome])
-                : new CommandException(failure.Message, outcome);
+            throw await RevertAsync(failure, held, rollout, stop);
         }
         catch (Exception cut) when (cut is OperationCanceledException or IOException or HttpRequestException)
         {
@@ -99,12 +89,35 @@ internal sealed record AppReleaser(
         }
 
         Out.WriteLine($"Released v{release.Number}");
+        Out.WriteLines(changes);
         await held.ResolveAsync(stop);
         deleted.ForEach(label => Out.WriteLine($"Deleted {label}, whose process is not in the Procfile"));
         await AppSchedules.SyncAsync(Store, release.Version, Out, stop);
         await PruneAsync(RetainedCount, stop);
         await held.UnlockAsync(stop);
         return release;
+    }
+
+    /// <summary>Replaces the pods of the current release, in the order and with the checks of a release.</summary>
+    /// <param name="processes">Empty for all.</param>
+    public async Task RestartAsync(IReadOnlyCollection<string> processes, CancellationToken stop)
+    {
+        await Store.CurrentAsync(stop);
+        var held = await LockAsync(stop);
+        AppRollout? rollout = null;
+        try
+        {
+            // The undo records name a release that is never committed, so a lost client's restart is reverted.
+            var current = await Store.CurrentAsync(stop);
+            var uncommitted = current with { Number = current.Number + 1 };
+            rollout = new(this, held, uncommitted, isFirst: false, await Store.ListAsync(Deployment.Resource, stop));
+            await rollout.RestartAsync([.. processes.Count > 0 ? processes : current.Version.LongRunning], stop);
+            await held.UnlockAsync(stop);
+        }
+        catch (Exception failure) when (failure is CommandException or ApiException)
+        {
+            throw await RevertAsync(failure, held, rollout, stop);
+        }
     }
 
     /// <summary>Drops all but the newest releases, so that GC can delete their images.</summary>
@@ -167,6 +180,30 @@ internal sealed record AppReleaser(
 
             return null;
         }
+    }
+
+    /// <returns>The failure, with a sentence about the resulting state.</returns>
+    private async Task<CommandException> RevertAsync(
+        Exception failure, ReleaseLock held, AppRollout? rollout, CancellationToken stop)
+    {
+        var outcome = "Nothing was rolled out.";
+        try
+        {
+            await held.RenewAsync(stop);
+
+            // The renewal has proved that the lock is still ours. Otherwise its new holder does the revert.
+            if (rollout is not null) outcome = await rollout.RevertAsync(stop);
+            await PruneAsync(RetainedCount, stop);
+            await held.UnlockAsync(stop);
+        }
+        catch (Exception second) when (second is ApiException or CommandException)
+        {
+            outcome = $"The cleanup failed too ({second.Message}); the cluster reverts this release.";
+        }
+
+        return failure is CommandException known
+            ? new CommandException(known.Summary, [.. known.Details, outcome])
+            : new CommandException(failure.Message, outcome);
     }
 
     private async Task<AppRelease> CommitAsync(AppRelease release, CancellationToken stop)

@@ -21,8 +21,14 @@ namespace ControlPlane.Tooling.Apps;
 internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRelease release, bool isFirst,
     IReadOnlyList<ResourceObject> previous)
 {
+    /// <summary>The template annotation of <c>kubectl rollout restart</c>.</summary>
+    public const string RestartAnnotation = "kubectl.kubernetes.io/restartedAt";
+
     private readonly ProcessFollower _follower = new(releaser, release.Version, held);
     private readonly Dictionary<ResourceKey, ResourceObject> _written = [];
+
+    // Each Deployment before its first change, or null if it is new. Every undo record refers to this state.
+    private readonly Dictionary<ResourceKey, JsonObject?> _original = [];
     private bool _isReady;
 
     private AppStore Store => releaser.Store;
@@ -78,13 +84,24 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
             await CreateAsync(IngressView.Resource, App.IngressOf(null), stop);
         }
 
-        // Web is last, so that no visitor sees a version whose workers then fail.
-        await RollOutAsync([.. App.LongRunning.Where(process => process != Procfile.Web)], stop);
-        if (App.HasWeb) await RollOutAsync([Procfile.Web], stop);
+        await RollOutAsync([.. App.LongRunning], App.DeploymentOf, stop);
 
         // Unlike a deletion, this can be undone.
         foreach (var key in Obsolete) await ChangeAsync(key, old => AppVersion.Scale(old, key.Name, 0), stop);
         _isReady = true;
+    }
+
+    /// <summary>Replaces the pods of processes, and changes nothing else.</summary>
+    /// <exception cref="CommandException">A process failed to start.</exception>
+    public Task RestartAsync(List<string> processes, CancellationToken stop)
+    {
+        var now = TimeProvider.System.GetUtcNow().UtcDateTime.ToString("O");
+        return RollOutAsync(processes, (process, deployment) =>
+        {
+            var template = deployment.Object("spec", "template") ?? throw AppVersion.NoDeployment(App.NameOf(process));
+            template.Metadata().ObjectOrNew("annotations")[RestartAnnotation] = now;
+            return deployment!;
+        }, stop);
     }
 
     /// <summary>Records what the commit changes, so that the controller can finish for a lost client.</summary>
@@ -133,6 +150,8 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
             return "No previous version was running, so this one stays for inspection. Fix it and deploy again.";
         }
 
+        // The previous version of a worker must not start beside the new one either.
+        await StopAsync([.. App.LongRunning.Where(IsRunningAlone)], stop);
         await held.ResolveAsync(stop);
         if (_written.Count == 0) return "Nothing was rolled out.";
         var isDone = await Poll.UntilAsync(
@@ -144,8 +163,15 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
             await _follower.KeepLockAsync(stop);
             return (await Store.ListAsync(Deployment.Resource, stop)).Select(one => one.As<Deployment>()).All(one =>
                 one.Status.ObservedGeneration >= one.Metadata.Generation
-                && one.Status.Replicas == one.Status.UpdatedReplicas);
+                && one.Status.Replicas == one.Status.UpdatedReplicas
+                && (one.Status.AvailableReplicas > 0 || !WasAvailable(one)));
         }
+
+        bool IsRunningAlone(string process) => _written.GetValueOrDefault(KeyOf(process)) is { } written
+            && _original[written.Key] is { } original && MustStop(original, written.ToDocument());
+
+        bool WasAvailable(Deployment deployment) => deployment.Replicas > 0 && previous.Any(old =>
+            old.Name == deployment.Metadata.Name && old.As<Deployment>().Status.AvailableReplicas > 0);
     }
 
     private async Task MigrateAsync(CancellationToken stop)
@@ -178,24 +204,71 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         }
     }
 
-    private async Task RollOutAsync(List<string> processes, CancellationToken stop)
+    private async Task RollOutAsync(
+        List<string> processes, Func<string, JsonObject?, JsonObject> change, CancellationToken stop)
+    {
+        // Web is last, so that no visitor sees a version whose workers then fail.
+        foreach (var group in processes.GroupBy(process => process == Procfile.Web).OrderBy(group => group.Key))
+        {
+            var stopped = group.Where(process => previous.FirstOrDefault(one => one.Key == KeyOf(process)) is { } old
+                && MustStop(old.ToDocument(), change(process, old.ToDocument().DeepClone().AsObject()))).ToList();
+            if (await StopAsync(stopped, stop) is { } running)
+            {
+                throw new CommandException($"{running} failed: its old pods have not exited within --timeout; "
+                    + "raise that, or make the process exit on SIGTERM");
+            }
+
+            foreach (var process in group)
+            {
+                var key = KeyOf(process);
+                releaser.Out.WriteLine($"{process}: rolling out deployment/{key.Name}");
+                var isStopped = stopped.Contains(process);
+                await ChangeAsync(key, old => change(process, isStopped ? Resumed(key, old) : old), stop);
+            }
+
+            // All of them are written first, so that they start in parallel.
+            foreach (var process in group) await _follower.WaitAsync(process, _written[KeyOf(process)], stop);
+        }
+    }
+
+    private static bool MustStop(JsonObject old, JsonObject wanted)
+    {
+        return RolloutOrder.StopsFirst(wanted) && wanted.Number("spec", "replicas") != 0
+            && (AppVersion.VersionIn(old) != AppVersion.VersionIn(wanted) || RestartOf(old) != RestartOf(wanted));
+
+        static string RestartOf(JsonObject deployment) =>
+            deployment.Text("spec", "template", "metadata", "annotations", RestartAnnotation);
+    }
+
+    /// <returns>A process that still runs after the timeout, or null.</returns>
+    private async Task<string?> StopAsync(List<string> processes, CancellationToken stop)
     {
         foreach (var process in processes)
         {
-            releaser.Out.WriteLine($"{process}: rolling out deployment/{App.NameOf(process)}");
-            await ChangeAsync(KeyOf(process), old => App.DeploymentOf(process, old), stop);
+            releaser.Out.WriteLine($"{process}: stopping");
+            await ChangeAsync(KeyOf(process), old => AppVersion.Scale(old, App.NameOf(process), 0), stop);
         }
 
-        // All of them are written first, so that they start in parallel.
-        foreach (var process in processes) await _follower.WaitAsync(process, _written[KeyOf(process)], stop);
+        foreach (var process in processes)
+        {
+            if (!await _follower.WaitForExitAsync(process, KeyOf(process), stop)) return process;
+        }
+
+        return null;
     }
+
+    private JsonObject Resumed(ResourceKey key, JsonObject? stopped) =>
+        AppVersion.Scale(stopped, key.Name, _original[key].Number("spec", "replicas") ?? 1);
 
     // The change and its undo record are one write, so a killed client leaves nothing that cannot be reverted.
     private async Task ChangeAsync(ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop)
     {
         await held.RenewAsync(stop);
-        _written[key] = await Store.WriteAsync(
-            key, old => held.WithUndo(change(old?.DeepClone().AsObject()), old, release.ObjectName), stop);
+        _written[key] = await Store.WriteAsync(key, old =>
+        {
+            if (!_written.ContainsKey(key)) _original[key] = old;
+            return held.WithUndo(change(old?.DeepClone().AsObject()), _original[key], release.ObjectName);
+        }, stop);
     }
 
     private async Task CreateAsync(ResourceDescriptor resource, JsonObject document, CancellationToken stop)

@@ -9,6 +9,9 @@ namespace ControlPlane.Tooling.Apps;
 // The pod templates of a version.
 internal sealed partial record AppVersion
 {
+    // $PORT of the other processes, if that of web is only chosen when its pod is scheduled.
+    private const int UnusedPort = 8080;
+
     /// <summary>Returns the template of a pod that runs a shell command once, with the image and config.</summary>
     /// <param name="process">Names the container, and selects the settings. It need not be in the Procfile.</param>
     public JsonObject OneOffTemplate(string process, string command)
@@ -39,12 +42,17 @@ internal sealed partial record AppVersion
         if (!IsAdopted) container["resources"] = JsonNode.Parse("""{"requests": {"cpu": "50m", "memory": "64Mi"}}""");
         if (process == Procfile.Web)
         {
-            container["readinessProbe"] = JsonNode.Parse("""{"tcpSocket": {"port": "http"}, "periodSeconds": 1}""");
+            container["readinessProbe"] = WebProbes.NewProbe(path: null);
 
             // Keep serving until the proxies have seen that the pod is terminating.
             container["lifecycle"] = JsonNode.Parse("""{"preStop": {"sleep": {"seconds": 3}}}""");
         }
 
+        // As PID 1, a process without a handler would ignore SIGTERM.
+        var spec = new JsonObject { ["shareProcessNamespace"] = true, ["containers"] = new JsonArray(container) };
+
+        // An app named "server" would give all others SERVER_PORT=tcp://…, which they may read as a setting.
+        if (!HasLegacyDefaults) spec["enableServiceLinks"] = false;
         return new()
         {
             ["metadata"] = new JsonObject
@@ -52,9 +60,7 @@ internal sealed partial record AppVersion
                 ["labels"] = LabelsOf(process),
                 ["annotations"] = new JsonObject { [RuntimeLabels.Runtime] = "images" },
             },
-
-            // As PID 1, a process without a handler would ignore SIGTERM.
-            ["spec"] = new JsonObject { ["shareProcessNamespace"] = true, ["containers"] = new JsonArray(container) },
+            ["spec"] = spec,
         };
     }
 
@@ -73,8 +79,14 @@ internal sealed partial record AppVersion
         SetUser(template.ObjectOrNew("spec"), container);
         ApplySettings(template.ObjectOrNew("spec"), container, Settings.Of(process), oldSettings);
         ProcessCommand.Set(container, Processes[process]);
-        if (process != Procfile.Web) return;
+        if (process != Procfile.Web)
+        {
+            // As on Heroku, code that all processes share can read it.
+            if (!HasLegacyDefaults) SetItem(container, "env", "PORT", "value", $"{(Port == 0 ? UnusedPort : Port)}");
+            return;
+        }
 
+        WebProbes.Set(annotations, container, Settings.Of(process).At("health"), oldSettings.At("health"), CheckedHost);
         if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
         else annotations.Remove(DynamicPorts.Annotation);
         SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
@@ -130,15 +142,6 @@ internal sealed partial record AppVersion
             Resources("requests")["memory"] = memory ?? "64Mi";
             if (memory is null) Resources("limits").Remove("memory");
             else Resources("limits")["memory"] = memory;
-        }
-
-        if (HasChanged("health"))
-        {
-            var path = settings.TextOrNull("health");
-            var action = new JsonObject { ["port"] = PortName };
-            if (path is not null) action["path"] = path;
-            container["readinessProbe"] =
-                new JsonObject { [path is null ? "tcpSocket" : "httpGet"] = action, ["periodSeconds"] = 1 };
         }
 
         if (!HasChanged("volumes")) return;

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tooling.Apps;
@@ -28,7 +29,7 @@ internal sealed partial record AppVersion(
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/app-settings";
 
-    private const string PortName = "http";
+    private const string PortName = StartupRequest.PortName;
 
     /// <summary>The flags that the next deploy defaults to, by annotation.</summary>
     public IReadOnlyDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
@@ -50,6 +51,15 @@ internal sealed partial record AppVersion(
     /// <summary>Whether the app predates releases. It then gets no default build, user or requests.</summary>
     public bool IsAdopted { get; init; }
 
+    /// <summary>
+    /// Whether 0.3 or earlier first deployed the app. Its pods then get the variables of Services, only <c>web</c> gets
+    /// <c>$PORT</c>, and its workers overlap with their successors.
+    /// </summary>
+    public bool HasLegacyDefaults { get; init; }
+
+    /// <summary>The host that checks of <c>web</c> ask for, or null for no check. Not stored.</summary>
+    public string? CheckedHost { get; init; }
+
     public IEnumerable<(string Name, string Size)> Claims => (Settings.Document.Object("processes") ?? [])
         .SelectMany(process => process.Value.Object("volumes") ?? [])
         .Select(volume => (ClaimOf(volume.Key), volume.Value.At("size")?.ToString() ?? "1Gi"));
@@ -67,9 +77,19 @@ internal sealed partial record AppVersion(
 
     public static bool PredatesReleases(JsonObject deployment) => AppliedSettingsOf(deployment).Flag("adopted") ?? true;
 
+    /// <summary>Returns the <see cref="VersionOf"/> in a Deployment's template.</summary>
+    public static string VersionIn(JsonObject deployment) =>
+        deployment.Text("spec", "template", "metadata", "annotations", VersionAnnotation);
+
+    public static List<string> HostsOf(JsonObject? ingress) =>
+        [.. ingress.Items("spec", "rules").Select(rule => rule.Text("host")).Where(host => host != "").Distinct()];
+
+    public static CommandException NoDeployment(string name) =>
+        new($"deployment/{name} does not exist; deploy the app again");
+
     public static JsonObject Scale(JsonObject? deployment, string name, long replicas)
     {
-        if (deployment is null) throw new CommandException($"deployment/{name} does not exist; deploy the app again");
+        if (deployment is null) throw NoDeployment(name);
         deployment.ObjectOrNew("spec")["replicas"] = replicas;
         return deployment;
     }
@@ -84,7 +104,8 @@ internal sealed partial record AppVersion(
         foreach (var part in AppDatabase.AllOf(this).SelectMany(database => database.NewObjects())) yield return part;
         foreach (var schedule in AppSchedules.NewObjects(this)) yield return schedule;
         if (Processes.ContainsKey(Procfile.Release)) yield return ReleaseJob(timeout);
-        foreach (var process in LongRunning) yield return DeploymentOf(process, null);
+        var withHost = this with { CheckedHost = HostsOf(IngressOf(null))[0] };
+        foreach (var process in LongRunning) yield return withHost.DeploymentOf(process, null);
         if (!HasWeb) yield break;
         yield return ServiceOf(null);
         yield return IngressOf(null);
@@ -110,9 +131,7 @@ internal sealed partial record AppVersion(
         var deployment = existing ?? NewObject("apps/v1", "Deployment", NameOf(process), process, new()
         {
             ["selector"] = new JsonObject { ["matchLabels"] = LabelsOf(process) },
-
-            // Old pods stop only after new ones are ready, so a version that fails costs no capacity.
-            ["strategy"] = JsonNode.Parse("""{"rollingUpdate": {"maxUnavailable": 0, "maxSurge": "100%"}}"""),
+            ["strategy"] = RolloutOrder.Overlapping(),
 
             // Without a probe, surviving for a moment is the only sign of health.
             ["minReadySeconds"] = process == Procfile.Web ? 1 : 3,
@@ -121,6 +140,12 @@ internal sealed partial record AppVersion(
         var annotations = deployment.Metadata().ObjectOrNew("annotations");
         foreach (var (key, value) in Flags) annotations[key] = value;
         if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
+        if (existing is null && process != Procfile.Web && !HasLegacyDefaults)
+        {
+            annotations[RolloutOrder.StopFirstAnnotation] = "true";
+        }
+
+        RolloutOrder.SetStrategy(deployment, hasVolume: Settings.Of(process).Object("volumes") is { Count: > 0 });
         var old = AppliedSettingsOf(existing);
 
         // Applied only when the setting changes, so that `app scale` outlasts a deploy.
@@ -154,7 +179,7 @@ internal sealed partial record AppVersion(
             ["host"] = Namespace == "default" ? $"{Name}.localhost" : $"{Name}.{Namespace}.localhost",
             ["http"] = new JsonObject { ["paths"] = new JsonArray(path) },
         });
-        if (Host is not null) rules[0]!["host"] = Host;
+        if (Host is not null && !HostsOf(ingress).Contains(Host)) rules[0]!["host"] = Host;
         if (Hosts.Count == 0) return ingress;
         ingress["spec"]!["rules"] = new JsonArray([.. Hosts.Distinct().Select(host =>
         {

@@ -3,6 +3,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -25,6 +26,13 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     // A normal start passes through several states that are not worth a line.
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(5);
 
+    // A deletion timestamp is the end of the grace period, when the agent kills the pod.
+    private static readonly TimeSpan LostNodeMargin = TimeSpan.FromSeconds(15);
+
+    // The pods of one rollout agree with its template in these.
+    private static readonly string[] IdentifyingAnnotations =
+        [AppVersion.VersionAnnotation, AppRollout.RestartAnnotation, StartupRequest.Annotation];
+
     private long _renewedAt;
 
     /// <summary>Renews the lock during a wait, but not at each poll: every renewal is a replicated write.</summary>
@@ -40,27 +48,33 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
     public async Task WaitAsync(string process, ResourceObject workload, CancellationToken stop)
     {
         var started = TimeProvider.System.GetTimestamp();
-        var client = releaser.Store.Client;
         var timeout = releaser.Timeout;
         var isJob = process == Procfile.Release;
+        var template = workload.ToDocument().Object("spec", "template");
         var shown = "";
-        var query = new ListQuery(
-            app.Namespace, $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}");
+        var hasHealthPath = app.Settings.Of(process).TextOrNull("health") is not null;
+        await using var check = new ResponseCheck(releaser.Requester, hasHealthPath, TimeProvider.System);
         await Poll.UntilAsync(IsDoneAsync, PollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+        if (check.SkipReason is { } reason)
+        {
+            releaser.Error.WriteLine($"warning: {process} is ready, but this host could not check it: {reason}");
+        }
 
         // Reports a timeout like any other failure, with the pod's state and log.
         async Task<bool> IsDoneAsync()
         {
             await KeepLockAsync(stop);
-            var current = await client.GetAsync(workload.Key, stop);
-            var pods = (await client.ListAsync<Pod>(query, stop))
-                .Where(pod => isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsCurrent(pod))
-                .OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => pod.IsReady);
+            var current = await releaser.Store.Client.GetAsync(workload.Key, stop);
+            var all = await PodsOfAsync(process, stop);
+            var pods = all.FindAll(pod =>
+                isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsOf(template, pod));
+            var unproven = pods.FindAll(pod => !check.Advance(pod));
 
             // A failed pod explains the most, and then one that is not ready.
-            var worst = pods.FirstOrDefault();
-            var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, process);
-            if (isDone)
+            var worst = pods.OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => !check.HasFailed(pod))
+                .ThenBy(pod => pod.IsReady).ThenBy(pod => !unproven.Contains(pod)).FirstOrDefault();
+            var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, workload);
+            if (isDone && unproven.Count == 0)
             {
                 string[] lines = isJob
                     ? [$"{process}: succeeded", .. await ReadLogAsync(releaser, worst, process, stop)]
@@ -70,15 +84,14 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
             }
 
             var elapsed = TimeProvider.System.GetElapsedTime(started);
-            var waiting = WaitingReasonOf(worst, process)
-                ?? $"it has no pod; `controlplane get events -n {app.Namespace}` shows why";
-            failure = (worst is null ? null : FailureOf(worst, process)) ?? failure
-                ?? (elapsed > timeout ? $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}" : null);
+            var waiting = check.Describe(worst) ?? WaitingReasonOf(worst, process) ?? ReasonForNoPod(all);
+            if (worst is not null && check.HasFailed(worst)) failure = waiting;
+            if (worst is not null) failure = FailureOf(worst, process) ?? failure;
+            if (elapsed > timeout) failure ??= $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}";
             if (failure is not null)
             {
-                var log = await ReadLogAsync(releaser, worst, process, stop);
-                if (log.Count > 0) log.Insert(0, $"Last log lines of pod/{worst!.Metadata.Name}:");
-                throw new CommandException($"{process} failed: {failure}", log);
+                var details = await ExplainAsync(worst, process, check, stop);
+                throw new CommandException($"{process} failed: {failure}", details);
             }
 
             if (elapsed > QuietPeriod && waiting != shown)
@@ -89,24 +102,87 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
 
             return false;
         }
-
-        bool IsCurrent(Pod pod) =>
-            pod.Metadata.Annotations?.GetValueOrDefault(AppVersion.VersionAnnotation) == app.VersionOf(process);
     }
 
-    /// <summary>Returns whether a Deployment's template is still the one that this deploy wrote.</summary>
-    private bool HasOwnVersion(JsonObject deployment, string process) => app.VersionOf(process)
-        == deployment.Text("spec", "template", "metadata", "annotations", AppVersion.VersionAnnotation);
+    /// <summary>Waits until the pods of a Deployment that was scaled to zero have exited.</summary>
+    /// <returns>False after the timeout.</returns>
+    public Task<bool> WaitForExitAsync(string process, ResourceKey deployment, CancellationToken stop)
+    {
+        return Poll.UntilAsync(HasExitedAsync, PollInterval, releaser.Timeout, TimeProvider.System, stop);
+
+        async Task<bool> HasExitedAsync()
+        {
+            await KeepLockAsync(stop);
+            var current = (await releaser.Store.Client.GetAsync(deployment, stop)).As<Deployment>();
+            return current.Status.ObservedGeneration >= current.Metadata.Generation
+                && (await PodsOfAsync(process, stop)).All(pod => pod.IsFinished || IsOnLostNode(pod));
+        }
+
+        // Only the node can confirm the exit. Like the recovery of a worker, a release does not wait for a lost one.
+        static bool IsOnLostNode(Pod pod) =>
+            pod.Metadata.DeletionTimestamp + LostNodeMargin < TimeProvider.System.GetUtcNow();
+    }
+
+    private async Task<List<Pod>> PodsOfAsync(string process, CancellationToken stop)
+    {
+        var selector = $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}";
+        return [.. await releaser.Store.Client.ListAsync<Pod>(new ListQuery(app.Namespace, selector), stop)];
+    }
+
+    private static bool IsOf(JsonObject? template, Pod pod) => IdentifyingAnnotations.All(key =>
+        pod.Metadata.Annotations?.GetValueOrDefault(key) == template.TextOrNull("metadata", "annotations", key));
+
+    private string ReasonForNoPod(List<Pod> all) => all.Any(pod => pod.Metadata.IsBeingDeleted && !pod.IsFinished)
+        ? "the previous version is still stopping"
+        : $"it has no pod; `controlplane get events -n {app.Namespace}` shows why";
+
+    // Returns the details of a failure: the response or the last failed probe, and the log.
+    private async Task<List<string>> ExplainAsync(
+        Pod? pod, string process, ResponseCheck check, CancellationToken stop)
+    {
+        var lines = new List<string>();
+        if (pod is null) return lines;
+        var isRejected = check.Describe(pod) is not null;
+        if (isRejected) lines.AddRange(check.LastOf(pod)!.Body.Select(line => $"  {line}"));
+        else if (FailureOf(pod, process) is null && await ProbeFailureAsync(pod, stop) is { } probe) lines.Add(probe);
+        var log = await ReadLogAsync(releaser, pod, process, stop);
+        if (log.Count > 0) lines.AddRange([$"Last log lines of pod/{pod.Metadata.Name}:", .. log]);
+        if (isRejected && FailureOf(pod, process) is null)
+        {
+            lines.Add($"To check another path, or none, set processes.web.health in {AppSettings.FileName}.");
+        }
+
+        return lines;
+    }
+
+    private async Task<string?> ProbeFailureAsync(Pod pod, CancellationToken stop)
+    {
+        try
+        {
+            var query = new ListQuery(app.Namespace, FieldSelector: $"involvedObject.uid={pod.Metadata.Uid}");
+            return (await releaser.Store.Client.ListAsync(Event.Resource, query, stop)).Items
+                .OrderBy(one => one.ResourceVersion).Select(one => one.As<Event>())
+                .LastOrDefault(one => one.Reason == "Unhealthy")?.Message;
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return null;
+        }
+    }
 
     private static (bool IsDone, string? Failure) StateOf(Job job) =>
         (job.IsComplete, job.IsFailed ? job.Status.Conditions.Find("Failed")!.Message ?? "its Job failed" : null);
 
-    private (bool IsDone, string? Failure) StateOf(ResourceObject current, string process)
+    private static (bool IsDone, string? Failure) StateOf(ResourceObject current, ResourceObject written)
     {
         var deployment = current.As<Deployment>();
         var status = deployment.Status;
         var wanted = deployment.Replicas;
-        if (!HasOwnVersion(current.ToDocument(), process)) return (false, "another deploy or rollback replaced it");
+        if (AppVersion.VersionIn(current.ToDocument()) != AppVersion.VersionIn(written.ToDocument()))
+        {
+            return (false, "another deploy or rollback replaced it");
+        }
+
         if (deployment.Spec.Paused == true) return (false, "its Deployment is paused; run `kubectl rollout resume`");
         if (status.ObservedGeneration < deployment.Metadata.Generation) return (false, null);
 
@@ -142,7 +218,7 @@ internal sealed class ProcessFollower(AppReleaser releaser, AppVersion app, Rele
         { Status.Phase: PodPhase.Pending } => $"node {pod.Spec.NodeName} is pulling the image or starting it",
         _ when process == Procfile.Release => "it is still running",
         { IsReady: true } => "the rollout has not finished",
-        _ when process == Procfile.Web => "it is not ready; it must listen on 0.0.0.0:$PORT",
+        _ when process == Procfile.Web => "it is not ready; it must listen on 0.0.0.0:$PORT, and respond in time",
         _ => "it is not ready",
     };
 

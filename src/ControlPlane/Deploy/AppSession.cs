@@ -20,7 +20,10 @@ internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Term
             """{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}"""u8.ToArray(),
             cancellationToken: stop);
         var user = JsonNode.Parse(review).Text("status", "userInfo", "username");
-        return new(Store, Cluster.Logs, user, Terminal.Out, Terminal.Error, Timeout);
+        return new(Store, Cluster.Logs, user, Terminal.Out, Terminal.Error, Timeout)
+        {
+            Requester = new ForwardedRequest(Cluster.Connection).SendAsync,
+        };
     }
 
     /// <summary>Copies an image of the cluster's registry to this app's repository.</summary>

@@ -57,6 +57,9 @@ internal static class AppUrl
 
         if (problem is null) terminal.Out.WriteLine($"Deployed: {terminal.Colorize(url.AbsoluteUri, Color.Green)}");
         else terminal.Error.WriteLine($"warning: v{release.Number} runs, but {url} failed from this host: {problem}");
+
+        // The release has passed its check, which is off or asks for another path.
+        if (probe.Status >= 500) terminal.Error.WriteLine($"warning: {url} responds with {probe.Status}");
         var isLocal = url.Host.EndsWith(".localhost", StringComparison.Ordinal);
         if (isLocal && ApiAddresses.Address(address) is { } ip && IPAddress.IsLoopback(ip)) return;
         terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "

@@ -14,6 +14,9 @@ internal sealed record UrlProbe(Uri Url, string? Problem, bool IsRefuted = false
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>The status code, if the proxy has confirmed that it is the release's.</summary>
+    public int? Status { get; init; }
+
     /// <summary>Requests the URL at the proxy's address, without DNS. Follows only a redirect to HTTPS.</summary>
     /// <param name="pods">The UIDs of the release's web pods.</param>
     [SuppressMessage("Security", "CA5359", Justification = "Sends no credentials, and the CA may be private.")]
@@ -36,7 +39,7 @@ internal sealed record UrlProbe(Uri Url, string? Problem, bool IsRefuted = false
             var code = (int)response.StatusCode;
             if (response.Headers.TryGetValues(RouteProbe.Header, out var verdict))
             {
-                return verdict.First() == "true" ? new(url, null)
+                return verdict.First() == "true" ? new(url, null) { Status = code }
                     : new(url, code >= 400 ? $"it responds with {code}" : "it leads to other pods", IsRefuted: true);
             }
 

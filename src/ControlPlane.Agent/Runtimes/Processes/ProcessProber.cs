@@ -89,6 +89,14 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, 
     {
         var code = await HttpProbe.GetAsync(http, HostOf(pod, http.Host),
             PortOf(pod.Spec.ContainerAt(container), http.Port), HttpProbe.ProbeUserAgent, cancellationToken);
+        if (http.IsStartupRequest)
+        {
+            if (StartupRequest.Accepts(code)) return null;
+            var failure = $"Startup request failed: GET {http.Path} returned {code}";
+            events?.RecordEvent(pod, container, "Warning", "Unhealthy", failure);
+            return failure;
+        }
+
         if (code is >= 300 and < 400)
         {
             events?.RecordEvent(pod, container, "Warning", "ProbeWarning", string.Create(CultureInfo.InvariantCulture,
