@@ -37,7 +37,7 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
         var values = new OrderedDictionary<string, string>();
         var known = new ComposeVariables(name => lookup(name) ?? overrides?.GetValueOrDefault(name)
             ?? values.GetValueOrDefault(name) ?? earlier?.GetValueOrDefault(name));
-        foreach (Match line in (isRaw ? RawLine() : EnvLine()).Matches(text))
+        foreach (Match line in (isRaw ? RawLine() : EnvSyntax.Line()).Matches(text))
         {
             if (line.Groups["invalid"].Success)
             {
@@ -49,16 +49,13 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
             {
                 var raw when isRaw => raw,
                 ['\'', .. var quoted, _] => quoted.Replace(@"\'", "'"),
-                ['"', .. var quoted, _] => known.Substitute(field, Escape().Replace(quoted, Unescape)),
+                ['"', .. var quoted, _] => known.Substitute(field, EnvSyntax.Unescape(quoted, dollar: "$$")),
                 var plain => known.Substitute(field, plain.Split(" #")[0].Trim()),
             };
             if (value is not null) values[name] = value;
         }
 
         return values;
-
-        static string Unescape(Match escape) =>
-            escape.Value[1] switch { 'n' => "\n", 'r' => "\r", 't' => "\t", '$' => "$$", var other => $"{other}" };
     }
 
     private string Substitute(SourceField field, string text, int depth) => Reference().Replace(text, match =>
@@ -89,17 +86,6 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
         """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex Reference();
 
-    [GeneratedRegex("""
-        ^(?>[\ \t]*) (export[\ \t]+)?
-        ((?<name>[\w.\[\]-]+) (?>[\ \t]*)
-          ([=:](?>[\ \t]*) (?<value>(?>'(\\'|[^'])*' | "(\\[\s\S]|[^"\\])*" | (?!['"]).*)))?)?
-        [\ \t]* (\#.*)? $ | ^(?<invalid>.+)
-        """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Multiline)]
-    private static partial Regex EnvLine();
-
     [GeneratedRegex(@"^[ \t]*(#.*|(?<name>[^=\s]+)(=(?<value>.*))?)?$|^(?<invalid>.+)", RegexOptions.Multiline)]
     private static partial Regex RawLine();
-
-    [GeneratedRegex("""\\[nrt$"\\]""")]
-    private static partial Regex Escape();
 }

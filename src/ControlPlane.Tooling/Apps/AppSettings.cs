@@ -29,18 +29,6 @@ internal sealed partial record AppSettings(JsonObject Document)
         return new(document);
     }
 
-    /// <summary>Adds the settings of the processes that only the source of a promotion has.</summary>
-    public AppSettings WithNewProcessesOf(AppVersion source, AppVersion target)
-    {
-        var merged = Document.DeepClone().AsObject();
-        foreach (var process in source.Processes.Keys.Except(target.Processes.Keys))
-        {
-            merged.ObjectOrNew("processes")[process] = source.Settings.Of(process)?.DeepClone();
-        }
-
-        return new(merged);
-    }
-
     /// <exception cref="CommandException">The file is invalid. The message names the field.</exception>
     public static AppSettings Read(string directory, IEnumerable<string> processes)
     {

@@ -71,6 +71,14 @@ internal sealed partial record AppVersion(
 
     public IEnumerable<string> LongRunning => Processes.Keys.Where(process => process != Procfile.Release);
 
+    /// <summary>Applies <c>--host</c>: one replaces the first host, and several replace all.</summary>
+    public AppVersion WithHosts(IReadOnlyList<string> given) => given switch
+    {
+        [] => this,
+        [var only] => this with { Host = only, Hosts = [] },
+        _ => this with { Host = null, Hosts = given },
+    };
+
     public string NameOf(string process) => $"{Name}-{process}";
 
     public static string SnapshotPrefix(string app) => $"{app}.config-";

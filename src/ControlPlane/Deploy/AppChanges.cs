@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ImageTags;
@@ -39,8 +40,8 @@ internal static partial class AppChanges
             return;
         }
 
-        var description =
-            $"{(changes[0].Value is null ? "Unset" : "Set")} {string.Join(", ", changes.Select(one => one.Name))}";
+        var names = string.Join(", ", changes.Select(one => one.Name).Distinct());
+        var description = $"{(changes[0].Value is null ? "Unset" : "Set")} {names}";
 
         // The config is read with the lock held, so that concurrent changes do not overwrite each other.
         await app.AnnounceAsync(await releaser.ReleaseAsync(
@@ -49,7 +50,9 @@ internal static partial class AppChanges
         async Task<JsonObject> ChangedAsync()
         {
             var config = await store.ConfigAsync(null, stop);
-            foreach (var (name, value) in changes.Distinct())
+
+            // The last value of a name counts.
+            foreach (var (name, value) in Enumerable.Reverse(changes).DistinctBy(one => one.Name))
             {
                 if (value is not null) config[name] = Convert.ToBase64String(Encoding.UTF8.GetBytes(value));
                 else if (!config.Remove(name)) throw AppReports.NotSet(name);
@@ -57,6 +60,14 @@ internal static partial class AppChanges
 
             return config;
         }
+    }
+
+    public static async Task RestartAsync(AppSession app, string[] processes, CancellationToken stop)
+    {
+        var known = (await app.Store.CurrentAsync(stop)).Version.LongRunning.ToList();
+        if (processes.Except(known).FirstOrDefault() is { } unknown) throw AppReports.NoProcess(unknown, known);
+        await (await app.ReleaserAsync(stop)).RestartAsync([.. processes.Distinct()], stop);
+        app.Terminal.Out.WriteLine($"Restarted {app.Store.Name}");
     }
 
     public static async Task ScaleAsync(
@@ -74,8 +85,10 @@ internal static partial class AppChanges
         }
     }
 
-    /// <summary>Releases the image and its Procfile. The target keeps its config, hosts and settings.</summary>
-    public static async Task PromoteAsync(AppSession app, string @namespace, string? host, CancellationToken stop)
+    /// <summary>Releases the image and what its code needs. The target keeps its config, hosts and sizes.</summary>
+    /// <param name="copiesAll">Whether the target gets the source's settings instead of keeping any.</param>
+    public static async Task PromoteAsync(
+        AppSession app, string @namespace, string[] hosts, bool copiesAll, CancellationToken stop)
     {
         if (@namespace == app.Store.Namespace || !NamespaceName().IsMatch(@namespace))
         {
@@ -95,16 +108,16 @@ internal static partial class AppChanges
                 Namespace = @namespace,
                 Image = image,
                 Processes = source.Version.Processes,
-                Settings = current.Settings.WithNewProcessesOf(source.Version, current),
+                Settings = copiesAll ? source.Version.Settings : Promotion.Merge(source.Version, current),
                 UserId = source.Version.UserId,
-                Host = host,
             };
             var config = await target.Store.ConfigAsync(null, stop);
             version = AppSchedules.ForPromotion(version, source.Version);
             var replaced = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
             version = DatabaseCarryOver.ForPromotion(version, source.Version, replaced, config, app.Terminal.Out);
-            return new(version, config, $"Promote v{source.Number} of {app.Store.Namespace}");
+            return new(version.WithHosts(hosts), config, $"Promote v{source.Number} of {app.Store.Namespace}");
         }, stop);
+        await PrintDifferencesAsync(app, source.Version, target.Store, release.Version, stop);
         await target.AnnounceAsync(release, stop);
 
         // The settings of an app that predates releases are the edits of its Deployments.
@@ -143,6 +156,27 @@ internal static partial class AppChanges
         await held.UnlockAsync(stop);
         app.Terminal.Out.WriteLine(keys.Count > 0 ? $"Destroyed {store.Name}"
             : throw new CommandException($"there is no app \"{store.Name}\"; see `controlplane app list`"));
+    }
+
+    private static async Task PrintDifferencesAsync(
+        AppSession app, AppVersion source, AppStore target, AppVersion promoted, CancellationToken stop)
+    {
+        var output = app.Terminal.Out;
+        var settings = Promotion.Differences(source, promoted).ToList();
+        output.WriteLines(settings);
+        if (settings.Count > 0) output.WriteLine($"To use the settings of {source.Namespace}, add --all-settings.");
+        try
+        {
+            var own = await target.ConfigAsync(promoted.ConfigSecret, stop);
+            var theirs = await app.Store.ConfigAsync(source.ConfigSecret, stop);
+            output.WriteLines(theirs.Where(pair => !own.ContainsKey(pair.Key))
+                .Select(pair => $"{pair.Key} is set in {source.Namespace}, but not in {promoted.Namespace}"));
+        }
+        catch (ApiException unreadable) when (unreadable.Status.Code is 403 or 404)
+        {
+            // A promotion does not need the permission to read the source's Secrets.
+            output.WriteLine($"The variables were not compared: {unreadable.Message}");
+        }
     }
 
     private static int CountOf(AppVersion version, string process, string? given)

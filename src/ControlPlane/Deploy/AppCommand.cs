@@ -24,7 +24,14 @@ internal sealed class AppCommand(Terminal terminal)
         Report("releases", "List the retained releases.", AppReports.ReleasesAsync),
         Rollback(),
         new Command("config", "Read and change the environment variables.") { Set(), Unset(), Get() },
+        new Command("domains", "List and change the host names.")
+        {
+            Report("list", "List the hosts.", AppDomains.ListAsync),
+            Domains("add", "Add hosts, and release.", AppDomains.AddAsync),
+            Domains("remove", "Remove hosts, and release.", AppDomains.RemoveAsync),
+        },
         Scale(),
+        Restart(),
         Logs(),
         Run(),
         Promote(),
@@ -72,8 +79,22 @@ internal sealed class AppCommand(Terminal terminal)
     private Command Set()
     {
         var pairs = Several("NAME=VALUE", "The variables");
-        return Define(new("set", "Set variables, and release.") { pairs }, (app, parsed, stop) =>
-            AppChanges.ConfigureAsync(app, [.. PairsOf(parsed, pairs)], stop));
+        pairs.Arity = ArgumentArity.ZeroOrMore;
+        var file = new Option<string?>("--from-env-file") { Description = "A .env file to read", HelpName = "FILE" };
+        return Define(new("set", "Set variables, and release.") { pairs, file }, (app, parsed, stop) =>
+        {
+            var variables = parsed.GetValue(file) is { } path ? EnvFile.Read(path) : [];
+
+            // The file usually also serves for local runs.
+            if (variables.RemoveAll(variable => variable.Name == "PORT") > 0)
+            {
+                terminal.Error.WriteLine("warning: skipped PORT, which is reserved; use `controlplane deploy --port`");
+            }
+
+            variables.AddRange(PairsOf(parsed, pairs).Select(RequireIntact));
+            if (variables.Count == 0) throw new UsageException("nothing to set; give NAME=VALUE, or a file with some");
+            return AppChanges.ConfigureAsync(app, [.. variables], stop);
+        });
     }
 
     private Command Unset()
@@ -90,6 +111,21 @@ internal sealed class AppCommand(Terminal terminal)
         var json = JsonOutput.AddTo(command);
         return Define(command, (app, parsed, stop) =>
             AppReports.ConfigAsync(app, parsed.GetValue(name), json.IsWanted(parsed), stop), waits: false);
+    }
+
+    private Command Domains(string name, string help, Func<AppSession, string[], CancellationToken, Task> change)
+    {
+        var hosts = Several("HOST", "Such as shop.example.com");
+        return Define(new(name, help) { hosts },
+            (app, parsed, stop) => change(app, HostOption.Split(parsed.GetValue(hosts)!), stop));
+    }
+
+    private Command Restart()
+    {
+        var processes = Several("PROCESS", "The processes (default: all)");
+        processes.Arity = ArgumentArity.ZeroOrMore;
+        return Define(new("restart", "Replace the pods of processes, without a new release.") { processes },
+            (app, parsed, stop) => AppChanges.RestartAsync(app, parsed.GetValue(processes) ?? [], stop));
     }
 
     private Command Scale()
@@ -119,13 +155,14 @@ internal sealed class AppCommand(Terminal terminal)
     private Command Promote()
     {
         var to = new Option<string>("--to") { Description = "Target namespace", HelpName = "NS", Required = true };
-        var host = new Option<string?>("--host")
+        var host = new HostOption("NAME.NS.localhost");
+        var all = new Option<bool>("--all-settings")
         {
-            Description = "Host name in the target namespace (default: as last time, or NAME.NS.localhost)",
-            HelpName = "HOST",
+            Description = "Also replace the target's own settings, such as memory and replicas",
         };
-        return Define(new("promote", "Release the current image in another namespace.") { to, host },
-            (app, parsed, stop) => AppChanges.PromoteAsync(app, parsed.GetValue(to)!, parsed.GetValue(host), stop));
+        return Define(new("promote", "Release the current image in another namespace.") { to, host, all },
+            (app, parsed, stop) =>
+                AppChanges.PromoteAsync(app, parsed.GetValue(to)!, host.Get(parsed), parsed.GetValue(all), stop));
     }
 
     private Command Prune()
@@ -186,8 +223,17 @@ internal sealed class AppCommand(Terminal terminal)
     }
 
     private static IEnumerable<(string, string?)> PairsOf(ParseResult parsed, Argument<string[]> pairs) =>
-        parsed.GetValue(pairs)!.Select(pair => pair.Split('=', 2) is [var name, var value] ? (name, (string?)value)
+        (parsed.GetValue(pairs) ?? []).Select(pair => pair.Split('=', 2) is [var name, var value]
+            ? (name, (string?)value)
             : throw new UsageException($"\"{pair}\" is not {pairs.Name}"));
+
+    // .NET has already replaced the invalid bytes of an argument, and `$(cat FILE)` keeps the CR of a CRLF.
+    private static (string, string?) RequireIntact((string Name, string? Value) pair)
+    {
+        if (pair.Value!.Contains('\uFFFD')) throw new UsageException($"{pair.Name}: the value must be UTF-8");
+        return !pair.Value.EndsWith('\r') ? pair : throw new UsageException(
+            $"{pair.Name}: the value ends with a carriage return; remove it, or use --from-env-file");
+    }
 
     private static Argument<string?> Optional(string name, string help) =>
         new(name) { Description = help, Arity = ArgumentArity.ZeroOrOne };

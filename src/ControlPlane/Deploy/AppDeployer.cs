@@ -43,17 +43,15 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var port = await PortAsync(givenPort, cluster, stop);
         var target = TargetOf(store);
 
-        var host = request.Host;
         var app = new AppVersion(name, cluster.Namespace, $"{target}", plan.Processes, port)
         {
             Flags = plan.Flags,
             IsHeadless = port == 0 && givenPort is null,
-            Host = host,
-            Hosts = host is null ? settings.Document.Texts("hosts") : [],
+            Hosts = settings.Document.Texts("hosts"),
             Settings = settings,
             UserId = settings.Document.Number("user"),
             IsAdopted = planner.IsAdopted,
-        };
+        }.WithHosts(request.Hosts);
 
         using var publisher = await ImagePushCommand.NewPublisherAsync(cluster, Mirrors(), terminal, stop);
         using var builder = new AppImageBuilder(request, session, publisher, target, givenPort is null && port != 0);

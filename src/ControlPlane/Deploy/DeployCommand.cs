@@ -23,8 +23,7 @@ internal sealed class DeployCommand(Terminal terminal)
     private readonly Option<string?> _name = Flag("--name", "NAME",
         "Name of the app (default: as in Appfile.yaml, or the directory's)");
 
-    private readonly Option<string?> _host = Flag("--host", "HOST",
-        "Host name of the Ingress (default: as last time, or NAME.localhost)");
+    private readonly HostOption _host = new("NAME.localhost");
 
     private readonly Option<string?> _port = Flag("--port", "PORT",
         "Value of $PORT; 0 is a free host port (default: as last time, or 8080, or 0 if a node is rootless)");
@@ -91,7 +90,7 @@ internal sealed class DeployCommand(Terminal terminal)
             From = parsed.GetValue(_from),
             Image = parsed.GetValue(_image),
             Command = parsed.GetValue(_command),
-            Host = parsed.GetValue(_host),
+            Hosts = _host.Get(parsed),
             Port = parsed.GetValue(_port),
             Registry = parsed.GetValue(_registry),
             Registries = parsed.GetValue(_registries),

@@ -12,7 +12,7 @@ internal sealed record DeployRequest(string Directory)
 
     public string? Command { get; init; }
 
-    public string? Host { get; init; }
+    public IReadOnlyList<string> Hosts { get; init; } = [];
 
     public string? Port { get; init; }
 
