@@ -29,6 +29,7 @@ internal sealed class IngressForwarder : IDisposable
     {
         _time = time;
         _logger = logger;
+        Traffic = new(time);
         _pool = new(time);
         _health = new(time);
         _http2 = new(_health, time);
@@ -39,13 +40,17 @@ internal sealed class IngressForwarder : IDisposable
 
     public ForwardedHeaders Forwarded { get; set; } = new([]);
 
+    public TrafficMeter Traffic { get; }
+
     public AcmeResponder? Acme { get; init; }
 
     public async Task HandleAsync(HttpContext context)
     {
+        var started = _time.GetTimestamp();
+        ProxiedRequest? request = null;
         try
         {
-            var request = new ProxiedRequest(context, Forwarded);
+            request = new ProxiedRequest(context, Forwarded);
 
             // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.
             var authority = new HostString(context.Request.Headers.Host.ToString());
@@ -61,6 +66,10 @@ internal sealed class IngressForwarder : IDisposable
             if (isGone) context.Abort();
             else await RespondAsync(context, 504, $"no data moved for {ProxyLimits.IdleTimeout.TotalMinutes} minutes");
         }
+
+        if (request?.ServiceUid is not { } service) return;
+        var duration = request.Upgrade is null ? _time.GetElapsedTime(started) : (TimeSpan?)null;
+        Traffic.Record(service, context.Response.StatusCode, duration);
     }
 
     public void Dispose()
@@ -75,6 +84,7 @@ internal sealed class IngressForwarder : IDisposable
         for (var pauses = 0; pauses < PausesMax && failed is not { Count: AttemptsMax };)
         {
             var upstream = Routes.Match(host, request.Target);
+            request.ServiceUid = upstream?.ServiceUid;
             if (upstream?.Next(failed, _health) is { } endpoint)
             {
                 if (context.Request.Headers.TryGetValue(RouteProbe.Header, out var expected))

@@ -151,7 +151,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             var ports = await Task.WhenAll(
                 ListenAsync(_http, own, BuiltInIngress.HttpAnnotation, "80", cancellationToken),
                 ListenAsync(_https, own, BuiltInIngress.HttpsAnnotation, "443", cancellationToken));
-            var report = new Report(ports[0], ports[1], _acme.Challenges);
+            var report = new Report(ports[0], ports[1], _acme.Challenges, _forwarder.Traffic.Report());
             if (report != _reported) await ReportAsync(client, report, cancellationToken);
             if (_http.IsListening || _https.IsListening) _handover.Offer();
         }
@@ -238,6 +238,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
                     [BuiltInIngress.HttpAnnotation] = report.Http,
                     [BuiltInIngress.HttpsAnnotation] = report.Https,
                     [AcmeHost.ChallengesAnnotation] = report.Challenges,
+                    [ServiceTraffic.Annotation] = report.Traffic,
                 }.ToImmutableDictionary(),
             },
             Spec = new() { HolderIdentity = _pod.Uid },
@@ -257,5 +258,5 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         }
     }
 
-    private sealed record Report(string Http, string Https, string Challenges);
+    private sealed record Report(string Http, string Https, string Challenges, string Traffic);
 }

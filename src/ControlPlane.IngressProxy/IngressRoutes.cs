@@ -53,7 +53,8 @@ internal sealed class IngressRoutes
             return upstreams[(@namespace, wanted)] = new(() =>
                 wanted is not null && servicesByName.TryGetValue((@namespace, wanted.Name), out var service)
                 && wanted.PortOf(service) is { } port
-                    ? Upstream.Of(port, slicesByService[(@namespace, wanted.Name)]) : Upstream.Empty);
+                    ? Upstream.Of(port, slicesByService[(@namespace, wanted.Name)], service.Metadata.Uid)
+                    : Upstream.Empty);
         }
     }
 

@@ -40,6 +40,9 @@ internal sealed class ProxiedRequest
 
     public bool HasBody { get; }
 
+    /// <summary>The Service to which the request was routed, or null.</summary>
+    public string? ServiceUid { get; set; }
+
     /// <summary>Whether the request may be sent again after a pod may have received it.</summary>
     public bool CanBeReplayed { get; }
 

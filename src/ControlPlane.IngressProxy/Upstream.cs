@@ -19,7 +19,10 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
     /// <summary>The UIDs of the ready endpoints' pods.</summary>
     public string[] ReadyPods { get; private init; } = [];
 
-    public static Upstream Of(ServicePort port, IEnumerable<EndpointSlice> slices)
+    /// <summary>Null if the Service or its port does not exist.</summary>
+    public string? ServiceUid { get; private init; }
+
+    public static Upstream Of(ServicePort port, IEnumerable<EndpointSlice> slices, string? serviceUid = null)
     {
         IPEndPoint[] Select(Func<EndpointConditions?, bool> isWanted) =>
         [
@@ -36,6 +39,7 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
             Select(state => state is { Ready: false, Serving: not false, Terminating: true }),
             port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "grpc")
         {
+            ServiceUid = serviceUid,
             ReadyPods = [.. slices.SelectMany(slice => slice.Endpoints).Where(one => one.Conditions?.Ready != false)
                 .Select(one => one.TargetRef?.Uid ?? "none")],
         };

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
@@ -39,6 +40,7 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
         {
             PodReports.Path => ReportEndpoint.Access,
             UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
+            ServiceTraffic.Path => TrafficEndpoint.AccessOf(http.Request),
             _ when NodeRestriction.IsForPod(caller, info.Verb, info.Group, info.Resource, http.Request) =>
                 info.Access with { Verb = "get" },
             _ => info.Access,

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
@@ -80,7 +81,7 @@ internal sealed partial class ApiMiddleware(
 
     // Streams, health checks, metrics and cluster administration bypass the concurrency limit and the request timeout.
     private static bool IsLimited(RequestInfo info) => !info.IsLongRunning
-        && (info.IsResource || info.Path is PodReports.Path or UsageHistoryReport.Path
+        && (info.IsResource || info.Path is PodReports.Path or UsageHistoryReport.Path or ServiceTraffic.Path
             || !ServerEndpoint.Serves(info.Path));
 
     private async Task<ApiStatus?> WriteErrorAsync(HttpContext http, Exception exception)

@@ -370,6 +370,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new TokenReviewEndpoint(identities.Authenticator, virtualObjects),
             new ReportEndpoint(pipeline, bodies),
             new UsageHistoryEndpoint(new UsageHistoryReader(pipeline, agents)),
+            new TrafficEndpoint(pipeline),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, pipeline.Context.Staleness, bootstrap, metrics,

@@ -1,6 +1,7 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Aggregation;
@@ -24,6 +25,7 @@ internal sealed class RequestRouter(
     TokenReviewEndpoint tokenReviews,
     ReportEndpoint reports,
     UsageHistoryEndpoint usageHistory,
+    TrafficEndpoint traffic,
     DiscoveryEndpoint discovery,
     ServerEndpoint server)
 {
@@ -55,6 +57,12 @@ internal sealed class RequestRouter(
         {
             origins.RequireAllowedOrigin(http);
             return usageHistory.ServeAsync(http);
+        }
+
+        if (info.Path == ServiceTraffic.Path)
+        {
+            origins.RequireAllowedOrigin(http);
+            return traffic.ServeAsync(http);
         }
 
         if (ServerRoutes.IsRegistry(info.Path))

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
@@ -16,8 +17,10 @@ public sealed record AppKey(string Namespace, string Name)
     public static AppKey? Find(string path) =>
         path.Split('/') is ["", "apps", { Length: > 0 } place, { Length: > 0 } name] ? new(place, name) : null;
 
-    public IEnumerable<ClusterItem> Deployments(ClusterSnapshot cluster) =>
-        cluster.ItemsOf(Deployment.Resource).Where(Owns).OrderBy(item => item.Key.Name, StringComparer.Ordinal);
+    public IEnumerable<ClusterItem> Deployments(ClusterSnapshot cluster) => ItemsOf(Deployment.Resource, cluster);
+
+    public IEnumerable<ClusterItem> ItemsOf(ResourceDescriptor kind, ClusterSnapshot cluster) =>
+        cluster.ItemsOf(kind).Where(Owns).OrderBy(item => item.Key.Name, StringComparer.Ordinal);
 
     /// <summary>Returns the pods of the app's processes, newest first.</summary>
     public IEnumerable<Pod> Pods(ClusterSnapshot cluster) => Deployments(cluster)

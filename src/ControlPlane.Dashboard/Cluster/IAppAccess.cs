@@ -20,4 +20,8 @@ public interface IAppAccess
 /// <param name="Commands">By process name.</param>
 public sealed record ReleaseRow(
     ResourceObject Item, AppKey App, int Number, string Description, string User, DateTimeOffset Time, string Image,
-    IReadOnlyDictionary<string, string> Commands);
+    IReadOnlyDictionary<string, string> Commands)
+{
+    /// <summary>The name of the Secret with the release's variables, or null.</summary>
+    public string? ConfigSecret { get; init; }
+}

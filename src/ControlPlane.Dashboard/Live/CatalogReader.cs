@@ -67,12 +67,35 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             Math.Clamp(CooldownFactor * (now - start).TotalSeconds, IntervalSecondsMin, IntervalSecondsMax));
         var isSame = ReferenceEquals(next.Kinds, last.Kinds) && lists.Count == last.Lists.Count
             && lists.All(list => ReferenceEquals(list.Value, last.Lists.GetValueOrDefault(list.Key)));
-        return _catalog = isSame ? last : next with
+        if (!isSame)
         {
-            Lists = lists.ToImmutable(),
-            Apps = view.Tab != "Apps" ? []
-                : AppRow.Among(lists[ConfigMap.Resource], lists[IngressView.Resource], user.Apps),
-        };
+            next = next with
+            {
+                Lists = lists.ToImmutable(),
+                Apps = view.Tab != "Apps" ? []
+                    : AppRow.Among(lists[ConfigMap.Resource], lists[IngressView.Resource], user.Apps),
+            };
+        }
+
+        return _catalog = await WithActivityAsync(isSame ? last : next, view.App, revision, cancellationToken);
+    }
+
+    private async Task<ObjectCatalog> WithActivityAsync(
+        ObjectCatalog catalog, AppKey? key, long? revision, CancellationToken cancellationToken)
+    {
+        if (catalog.Apps.FirstOrDefault(one => one.Key == key) is not { } app) return catalog;
+        try
+        {
+            var now = revision is null ? time.GetUtcNow() : (DateTimeOffset?)null;
+            var activity = await AppActivity.ReadAsync(
+                app, sources.Client, user, revision ?? sources.Revisions().Newest, now, cancellationToken);
+            return activity == catalog.Activity ? catalog : catalog with { Activity = activity };
+        }
+        catch (ApiException)
+        {
+            // The revision was compacted. Keep what the page shows.
+            return catalog;
+        }
     }
 
     private static (string, long) VersionOf(ResourceObject item) => (item.Uid, item.ResourceVersion);

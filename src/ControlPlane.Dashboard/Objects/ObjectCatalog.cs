@@ -13,6 +13,9 @@ public sealed record ObjectCatalog(ResourceRegistry Kinds)
     /// <summary>The apps in <see cref="Lists"/>, on the pages that show them.</summary>
     public ImmutableArray<AppRow> Apps { get; init; } = [];
 
+    /// <summary>Null unless the page is that of an app.</summary>
+    internal AppActivity? Activity { get; init; }
+
     /// <summary>The preferred version of each stored kind. Events are listed once, in the core group.</summary>
     public IEnumerable<ResourceDescriptor> Listable => Kinds.All
         .Where(kind => kind.Verbs.Contains("watch") && kind.Group != "events.k8s.io")

@@ -44,7 +44,10 @@ public sealed record PageView(
     ];
 
     private static readonly ImmutableArray<PageSection> AppSections =
-        [new("verdict", typeof(AppProcesses), IsWide: true), new("releases", typeof(AppReleases), IsWide: true)];
+    [
+        new("verdict", typeof(AppProcesses), IsWide: true), new("app-details", typeof(AppDetails), IsWide: true),
+        new("releases", typeof(AppReleases), IsWide: true),
+    ];
 
     public string ColorBy { get; init; } = ColorModes[0];
 

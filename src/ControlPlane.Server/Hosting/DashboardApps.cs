@@ -33,8 +33,10 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
             var version = release.Version;
             return release.ObjectName != configMap.Name ? null : new(
                 configMap, new AppKey(version.Namespace, version.Name), release.Number, release.Description,
-                    release.User,
-                metadata.CreationTimestamp, version.Image, version.Processes);
+                release.User, metadata.CreationTimestamp, version.Image, version.Processes)
+            {
+                ConfigSecret = version.ConfigSecret,
+            };
         }
         catch (CommandException)
         {

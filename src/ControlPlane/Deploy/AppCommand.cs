@@ -20,7 +20,7 @@ internal sealed class AppCommand(Terminal terminal)
         """)
     {
         List(),
-        Report("status", "Show the current release, URL and processes.", AppReports.StatusAsync),
+        Report("status", "Show the current release, URL, processes and traffic.", AppReports.StatusAsync),
         Report("releases", "List the retained releases.", AppReports.ReleasesAsync),
         Rollback(),
         new Command("config", "Read and change the environment variables.") { Set(), Unset(), Get() },

@@ -1,9 +1,11 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Cli;
+using ControlPlane.Client.Http;
 using ControlPlane.Commands;
 using ControlPlane.Platform;
 using ControlPlane.Tooling.Apps;
@@ -40,8 +42,10 @@ internal static class AppReports
     {
         var status = await StatusOfAsync(app.Store, stop);
         if (status.Count("processes") == 0) await app.Store.CurrentAsync(stop);
+        var traffic = status["url"] is null ? null : await TrafficOfAsync(app, stop);
         if (isJson)
         {
+            status["traffic"] = traffic?.ToJson();
             app.Terminal.Out.WriteJson(status);
             return;
         }
@@ -49,6 +53,11 @@ internal static class AppReports
         Print(app.Terminal, false, [status], "name", "release", "url");
         app.Terminal.Out.WriteLine();
         Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "command");
+        if (traffic?.Describe() is not { } cells) return;
+        app.Terminal.Out.WriteLine();
+        var row = new JsonObject();
+        foreach (var (label, value) in cells) row[label] = value;
+        Print(app.Terminal, false, [row], [.. cells.Select(cell => cell.Label)]);
     }
 
     public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)
@@ -81,6 +90,23 @@ internal static class AppReports
     public static CommandException NoProcess(string name, IEnumerable<string> known) =>
         new($"there is no process \"{name}\"; use one of: {string.Join(", ", known)}");
 
+    /// <returns>Null if the servers or the proxies are too old, or another controller serves the Ingress.</returns>
+    private static async Task<ServiceTraffic?> TrafficOfAsync(AppSession app, CancellationToken stop)
+    {
+        try
+        {
+            var path = ServiceTraffic.Path
+                + QueryString.Of(("namespace", app.Store.Namespace), ("service", app.Store.Name));
+            var body = await app.Cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop);
+            return ServiceTraffic.Of(JsonNode.Parse(body));
+        }
+        catch (ApiException unknown) when (unknown.Status.Code is 403 or 404)
+        {
+            // An older server denies a path that it does not know to all but administrators.
+            return null;
+        }
+    }
+
     private static async Task<JsonObject> StatusOfAsync(AppStore store, CancellationToken stop)
     {
         var release = (await store.ReleasesAsync(stop)).LastOrDefault();
@@ -103,6 +129,7 @@ internal static class AppReports
             ["release"] = release?.Number,
             ["image"] = release?.Version.Image,
             ["url"] = ingress is null ? null : AppAddress.UrlOf(ingress.ToDocument())?.Url.AbsoluteUri,
+            ["hosts"] = new JsonArray([.. AppVersion.HostsOf(ingress?.ToDocument()).Select(host => (JsonNode)host)]),
             ["processes"] = new JsonArray([.. processes]),
         };
     }
