@@ -1,7 +1,7 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Aggregation;

@@ -3,7 +3,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Tooling.Apps;
 
-/// <summary>Decides which settings travel with the code when an app is promoted (ADR 171). Pure.</summary>
+/// <summary>Decides which settings travel with the code when an app is promoted. Pure.</summary>
 internal static class Promotion
 {
     // How large a process is depends on its environment. Everything else is what the code needs.

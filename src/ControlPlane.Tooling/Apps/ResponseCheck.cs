@@ -3,11 +3,11 @@ using ControlPlane.Api.Kinds.Pods;
 namespace ControlPlane.Tooling.Apps;
 
 /// <summary>Sends a request to a pod that the client cannot reach directly. Throws only on cancellation.</summary>
-internal delegate Task<PodResponse> PodRequester(Pod pod, int port, StartupRequest request, CancellationToken stop);
+internal delegate Task<PodReply> PodRequester(Pod pod, int port, StartupRequest request, CancellationToken stop);
 
 /// <param name="Status">Null if there was no HTTP response.</param>
 /// <param name="Text">The status and its reason phrase, or else why there was no response.</param>
-internal sealed record PodResponse(int? Status, string Text)
+internal sealed record PodReply(int? Status, string Text)
 {
     /// <summary>The first lines of the body.</summary>
     public IReadOnlyList<string> Body { get; init; } = [];
@@ -27,7 +27,7 @@ internal sealed class ResponseCheck(PodRequester? send, bool hasHealthPath, Time
     private static readonly TimeSpan UnreachableTimeout = TimeSpan.FromSeconds(5);
 
     // A health page may report errors until the app has connected to what it needs.
-    private readonly TimeSpan _errorTimeout = TimeSpan.FromSeconds(hasHealthPath ? 30 : 3);
+    private readonly TimeSpan _errorTimeout = hasHealthPath ? TimeSpan.FromSeconds(30) : TimeSpan.FromSeconds(3);
     private readonly Dictionary<string, Attempts> _byPod = [];
     private readonly CancellationTokenSource _stopping = new();
 
@@ -51,7 +51,7 @@ internal sealed class ResponseCheck(PodRequester? send, bool hasHealthPath, Time
     }
 
     /// <summary>Returns the pod's last response, or null.</summary>
-    public PodResponse? LastOf(Pod? pod) => pod is null ? null : _byPod.GetValueOrDefault(pod.Metadata.Uid)?.Last;
+    public PodReply? LastOf(Pod? pod) => pod is null ? null : _byPod.GetValueOrDefault(pod.Metadata.Uid)?.Last;
 
     /// <summary>Returns whether the pod has kept responding with an error that waiting will not cure.</summary>
     public bool HasFailed(Pod pod)
@@ -80,7 +80,7 @@ internal sealed class ResponseCheck(PodRequester? send, bool hasHealthPath, Time
         _stopping.Dispose();
     }
 
-    private void Record(Attempts attempts, PodResponse response, Pod pod)
+    private void Record(Attempts attempts, PodReply response, Pod pod)
     {
         var now = time.GetTimestamp();
         var state = (response.Status, response.IsUnreachable, pod.IsReady);
@@ -100,9 +100,9 @@ internal sealed class ResponseCheck(PodRequester? send, bool hasHealthPath, Time
 
     private sealed class Attempts
     {
-        public Task<PodResponse>? Pending { get; set; }
+        public Task<PodReply>? Pending { get; set; }
 
-        public PodResponse? Last { get; set; }
+        public PodReply? Last { get; set; }
 
         public long LastAt { get; set; }
 

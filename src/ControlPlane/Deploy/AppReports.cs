@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands;
 using ControlPlane.Platform;
@@ -97,10 +98,11 @@ internal static class AppReports
         {
             var path = ServiceTraffic.Path
                 + QueryString.Of(("namespace", app.Store.Namespace), ("service", app.Store.Name));
-            var body = await app.Cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop);
-            return ServiceTraffic.Of(JsonNode.Parse(body));
+            var body = await app.Cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop)
+                .OrNullIfNotFound();
+            return body is null ? null : ServiceTraffic.Of(JsonNode.Parse(body));
         }
-        catch (ApiException unknown) when (unknown.Status.Code is 403 or 404)
+        catch (ApiException unknown) when (unknown.Status.Code == 403)
         {
             // An older server denies a path that it does not know to all but administrators.
             return null;

@@ -2,6 +2,7 @@ using System.Net.WebSockets;
 using System.Text;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Tooling.Apps;
@@ -21,20 +22,20 @@ internal sealed class ForwardedRequest(ApiConnection connection)
     private const int ResponseSizeMaxBytes = 64 << 10;
     private const int BodyLinesMax = 10, LineLengthMax = 200;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(StartupRequest.TimeoutSeconds);
+    private static readonly TimeSpan Timeout = Saturating.Seconds(StartupRequest.TimeoutSeconds);
 
     // The status decides, so a body that never ends must not delay the release.
     private static readonly TimeSpan BodyTimeout = TimeSpan.FromSeconds(1);
 
     /// <inheritdoc cref="PodRequester"/>
-    public async Task<PodResponse> SendAsync(Pod pod, int port, StartupRequest request, CancellationToken stop)
+    public async Task<PodReply> SendAsync(Pod pod, int port, StartupRequest request, CancellationToken stop)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
         limit.CancelAfter(Timeout);
         using var response = new MemoryStream();
         using var error = new MemoryStream();
         var isConnected = false;
-        var failure = new PodResponse(null, "got no HTTP response");
+        var failure = new PodReply(null, "got no HTTP response");
         try
         {
             using var socket = await ConnectAsync(pod, port, limit.Token);
@@ -56,7 +57,7 @@ internal sealed class ForwardedRequest(ApiConnection connection)
     }
 
     /// <returns>Null if the text does not start with the status line of a final response.</returns>
-    internal static PodResponse? Parse(string response)
+    internal static PodReply? Parse(string response)
     {
         var lines = response.ReplaceLineEndings("\n").Split('\n');
         if (lines.Length < 2) return null;

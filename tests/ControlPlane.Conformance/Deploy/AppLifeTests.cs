@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Formats.Tar;
 using System.Net;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;
@@ -70,7 +71,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         var reachable = await ReachableAsync();
         Assert.Contains("Rolled back", await DeployAsync("require('left-pad')", exitCode: 1));
         Assert.Equal(reachable, await ReachableAsync());
-        Assert.Contains("Released v4", await RunAsync("app rollback -a shop"));
+        Assert.Contains("Released v4\nChanged variable COLOR", await RunAsync("app rollback -a shop"));
         Assert.Equal("hello 2 red", await FetchAsync("shop.test", ca));
         Assert.Equal("red\n", await RunAsync("app run -a shop -- node -p process.exitCode=7,process.env.COLOR", 7));
 
@@ -116,6 +117,70 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         {
             Assert.StartsWith("hello", await FetchAsync("shop.test", ca));
             return ++requests;
+        }
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task A_broken_version_gets_no_request_and_no_process_runs_beside_its_successor()
+    {
+        var kubectl = await StartAsync(1);
+        using var admin = new JsonCluster(_pool.KubeConfig);
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        http.DefaultRequestHeaders.Host = "shop.test";
+        Task<string> PageAsync() => http.GetStringAsync($"http://{_pool.AddressOf(1)}/", Stop);
+        const string Worker = "clock: trap 'sleep 1; exit' TERM; sleep 1000 & wait";
+        const string Check = "[ $HTTP_HOST = shop.test ] || exit";
+        Directory.CreateDirectory(_pool.Scratch["shop/cgi-bin"]);
+        Write("Appfile.yaml", "from: ../base.tar");
+        await DeployAsync($"{Serve}\n{Worker}", $"{Check}; respond 200 one", 0, " --host shop.test");
+
+        using var done = new CancellationTokenSource();
+        var load = WatchAsync();
+        Assert.Matches(@"GET / for shop.test returned 500.*\n  no table\n(?s:.*)Rolled back",
+            await DeployAsync($"{Serve}\n{Worker}", "respond 500 'no table'", 1));
+        await done.CancelAsync();
+        Assert.Equal(["one, 1 clocks"], (await load).Except(["one, 0 clocks"]));
+        Assert.Contains("Added host www.shop.test", await RunAsync("app domains add -a shop www.shop.test"));
+        Assert.Equal("shop.test\nwww.shop.test\n", await RunAsync("app domains list -a shop"));
+        await Eventually.BecomesAsync(() => RunAsync("app status -a shop"),
+            status => Regex.IsMatch(status, @"\n[1-9]\d* in 5 min +0 +\d+ ms median"), Timeout);
+
+        // Like an embedded database, this version cannot start while another one has the volume.
+        const string Locking = "web: mkdir /data/lock || exit 7; trap 'rm -r /data/lock; exit' TERM; "
+            + "busybox httpd -f -p $PORT & wait";
+        Write("Appfile.yaml", "{from: ../base.tar, processes: {web: {volumes: {data: {path: /data}}}}}");
+        await DeployAsync(Locking, "respond 200 two", 0);
+        const string LateCrash = "web: busybox httpd -p $PORT; sleep 2; echo missing module; exit 1";
+        Assert.Matches(@"missing module\nRolled back", await DeployAsync(LateCrash, "sleep 99", 1));
+        Assert.Equal("two", await PageAsync());
+        var pod = await WebPodAsync();
+        Assert.Contains("Restarted", await RunAsync("app restart -a shop"));
+        Assert.NotEqual(pod, await WebPodAsync());
+        Assert.Equal("two", await PageAsync());
+
+        Task<string> WebPodAsync() => kubectl.OkAsync("get", "pods", "-l", "controlplane.dev/process=web", "-o=name");
+
+        Task<string> DeployAsync(string procfile, string page, int exitCode, string flags = "")
+        {
+            Write("Procfile", procfile);
+            Write("cgi-bin/index.cgi",
+                $"#!/bin/sh\nrespond() {{ printf 'HTTP/1.0 %s X\\r\\n\\r\\n%s' $1 \"$2\"; }}\n{page}");
+            File.SetUnixFileMode(_pool.Scratch["shop/cgi-bin/index.cgi"], (UnixFileMode)0b111_101_101);
+            return RunAsync($"deploy shop{flags}", exitCode);
+        }
+
+        // Any failed request throws.
+        async Task<HashSet<string>> WatchAsync()
+        {
+            const string Clocks = "/api/v1/namespaces/staging/pods?labelSelector=controlplane.dev/process=clock";
+            var seen = new HashSet<string>();
+            await Eventually.BecomesAsync(async () =>
+            {
+                var pods = (await admin.FindAsync(Clocks)).Items("items");
+                var count = pods.Count(one => one.Text("status", "phase") == "Running");
+                return seen.Add($"{await PageAsync()}, {count} clocks");
+            }, _ => done.IsCancellationRequested, Timeout);
+            return seen;
         }
     }
 

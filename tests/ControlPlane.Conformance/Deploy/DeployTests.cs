@@ -80,7 +80,8 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
 
         await using var browser = await Browser.OpenAsync(_pool.Servers["s"], _pool.Scratch);
         await browser.DoAsync("see Problems", "press 9", "at /apps", "see http://shop.example/", "see 2 of 2",
-            "inspect", "picture apps", "follow #apps .name a", "see serves two", "inspect");
+            "inspect", "picture apps", "follow #apps .name a", "see serves two", "see ms p95", "see Variables",
+            "inspect");
         foreach (var (release, page) in new[] { ("v1", "one"), ("v2", "two") })
         {
             await browser.DoAsync($"click Roll back to {release}", $"see app rollback -n default -a shop {release}",

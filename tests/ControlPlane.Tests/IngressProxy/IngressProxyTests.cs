@@ -179,7 +179,8 @@ public sealed class IngressProxyTests : IAsyncDisposable
         Route(slice with { Endpoints = [.. pods] });
         var url = new Uri($"http://shop.test:{(await ListenAsync()).Port}/");
         var probe = await UrlProbe.SendAsync(url, "127.0.0.1", ["new", "starting"], Token);
-        Assert.Equal(new(url, problem, IsRefuted: problem is not null), probe);
+        Assert.Equal(
+            new(url, problem, IsRefuted: problem is not null) { Status = problem is null ? 200 : null }, probe);
     }
 
     [Fact]

@@ -44,6 +44,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",
         "app rollback -a web", "app config set A=b -a web", "app config unset A -a web", "app scale web=1 -a web",
         "app logs -a web", "app run true -a web", "app promote --to other -a web", "app destroy -a web --confirm web",
+        "app restart -a web", "app domains list -a web", "app domains add a -a web", "app domains remove a -a web",
         "app prune -a web --keep 1", "app db shell redis -a web", "app db export redis FILES/out -a web",
         "app db import redis FILES/job.yaml -a web", "app db backup redis -a web", "app db restore redis -a web",
         "app db destroy redis -a web --confirm web",

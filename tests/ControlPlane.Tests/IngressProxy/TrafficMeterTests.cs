@@ -1,0 +1,56 @@
+using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.IngressProxy;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.IngressProxy;
+
+public sealed class TrafficMeterTests
+{
+    private readonly FakeTimeProvider _time = new();
+
+    [Fact]
+    public void The_counts_of_all_proxies_add_up_for_each_Service()
+    {
+        var fast = new TrafficMeter(_time);
+        var slow = new TrafficMeter(_time);
+        for (var count = 0; count < 90; count++) fast.Record("shop", 404, TimeSpan.FromMilliseconds(1));
+        for (var count = 0; count < 10; count++) slow.Record("shop", 502, TimeSpan.FromMilliseconds(900));
+        slow.Record("shop", 101, null);
+        slow.Record("shopping", 500, TimeSpan.FromHours(1));
+        Assert.Equal(new(101, 10, 1, 750), Read(fast.Report(), slow.Report()));
+        Assert.Null(Read());
+    }
+
+    [Fact]
+    public void Requests_leave_the_window_and_an_idle_proxy_writes_nothing()
+    {
+        var meter = new TrafficMeter(_time);
+        meter.Record("shop", 200, TimeSpan.Zero);
+        var first = meter.Report();
+        meter.Record("shop", 200, TimeSpan.Zero);
+        Assert.Equal(first, meter.Report());
+        _time.Advance(TrafficMeter.ReportInterval);
+        Assert.Equal(2, Read(meter.Report())!.Requests);
+
+        _time.Advance(ServiceTraffic.Window);
+        var idle = meter.Report();
+        Assert.Equal(new(0, 0, null, null), Read(idle, first));
+        _time.Advance(ServiceTraffic.Window);
+        Assert.Equal(idle, meter.Report());
+    }
+
+    private ServiceTraffic? Read(params string[] reports) =>
+        ServiceTraffic.Of("shop", reports.Select(LeaseOf), _time.GetUtcNow());
+
+    private static Lease LeaseOf(string report) => new()
+    {
+        Metadata = new()
+        {
+            Namespace = BuiltInIngress.Namespace,
+            Name = $"{BuiltInIngress.Name}-a",
+            Annotations = ImmutableDictionary<string, string>.Empty.Add(ServiceTraffic.Annotation, report),
+        },
+    };
+}
