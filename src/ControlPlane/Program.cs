@@ -1,9 +1,18 @@
 using ControlPlane;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
+using ControlPlane.Deploy.Git;
 
 // One more thread than cores, so that a long list request does not delay Raft ticks. More would add context switches.
 ThreadPool.SetMinThreads(Environment.ProcessorCount + 1, 1);
 HttpClient.DefaultProxy = new EnvironmentProxy(Environment.GetEnvironmentVariable);
 var terminal = Terminal.OfProcess();
+if (RemoteHelper.AddressOf(args) is { } address)
+{
+    var progress = terminal.OnlyErrors();
+    var helper = new RemoteHelper(terminal, GitRepository.TakeFromEnvironment(),
+        arguments => CommandTree.RunAsync(CommandTree.Create(progress), arguments, progress));
+    return await helper.ServeAsync(address, CancellationToken.None);
+}
+
 return await CommandTree.RunAsync(CommandTree.Create(terminal), args, terminal);

@@ -64,6 +64,9 @@ internal sealed class Terminal(TextWriter @out,
         };
     }
 
+    /// <summary>Returns a terminal without input that prints everything to <see cref="Error"/>.</summary>
+    public Terminal OnlyErrors() => new(Error.Unescaped, Error.Unescaped, TextReader.Null, false, isErrorInteractive);
+
     /// <summary>Colors the text if color is enabled.</summary>
     public PrintableText Colorize(string text, Color color)
     {

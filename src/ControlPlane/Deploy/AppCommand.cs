@@ -1,6 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Deploy.Git;
 using ControlPlane.Tooling.Apps;
 using ControlPlane.Tooling.Messages;
 
@@ -36,6 +37,8 @@ internal sealed class AppCommand(Terminal terminal)
         Run(),
         Promote(),
         new DatabaseCommand(terminal, (command, handle) => DefineWithExitCode(command, handle, waits: true)).Build(),
+        Remote(),
+        Credential(),
         Prune(),
         Destroy(),
     };
@@ -163,6 +166,34 @@ internal sealed class AppCommand(Terminal terminal)
         return Define(new("promote", "Release the current image in another namespace.") { to, host, all },
             (app, parsed, stop) =>
                 AppChanges.PromoteAsync(app, parsed.GetValue(to)!, host.Get(parsed), parsed.GetValue(all), stop));
+    }
+
+    private Command Remote()
+    {
+        var name = Optional("REMOTE", "Name of the remote (default: controlplane)");
+        var command = new Command("remote", "Add a Git remote that deploys what is pushed to it.") { name };
+        return Define(command, (app, parsed, stop) =>
+        {
+            var address = new RemoteAddress(parsed.GetValue<string?>("--context"), app.Store.Namespace, app.Store.Name);
+            var repository = new GitRepository(Environment.CurrentDirectory);
+            return RemoteSetup.AddAsync(repository, parsed.GetValue(name) ?? "controlplane", address, terminal, stop);
+        }, waits: false);
+    }
+
+    private Command Credential()
+    {
+        var targets = new Option<string[]>("--promote-to")
+        {
+            Description = "Another namespace of the app. Repeatable; give production last",
+            HelpName = "NS",
+        };
+        var lifetime = new DurationOption("--ttl", "Lifetime of the credential", "8760h");
+        var command = new Command("credential", "Print a kubeconfig for CI, limited to the app's namespaces.")
+        {
+            targets, lifetime,
+        };
+        return Define(command, (app, parsed, stop) =>
+            CiCredential.PrintAsync(app, parsed.GetValue(targets) ?? [], lifetime.Get(parsed), stop), waits: false);
     }
 
     private Command Prune()

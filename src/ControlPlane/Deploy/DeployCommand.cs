@@ -34,6 +34,9 @@ internal sealed class DeployCommand(Terminal terminal)
     private readonly Option<string?> _registries = Flag("--registries", "REGISTRY=URL,…",
         "Mirrors and plain HTTP addresses of registries, as for `agent`");
 
+    private readonly Option<string?> _commit = Flag("--commit", "TEXT",
+        "DIR is a clean checkout of this commit: name it in the release, and keep files that match .gitignore");
+
     private readonly DurationOption _timeout =
         new("--timeout", "Time limit for the build, the release process and each rollout", "5m");
 
@@ -56,8 +59,8 @@ internal sealed class DeployCommand(Terminal terminal)
             controlplane deploy --dry-run -o yaml
             """)
         {
-            _directory, _from, _image, _command, _name, _host, _port, _registry, _registries, _timeout, _dryRun,
-            _output,
+            _directory, _from, _image, _command, _name, _host, _port, _registry, _registries, _commit, _timeout,
+            _dryRun, _output,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -98,6 +101,11 @@ internal sealed class DeployCommand(Terminal terminal)
             IsDryRun = parsed.GetValue(_dryRun),
             OutputFormat = parsed.GetValue(_output),
         };
+        if (parsed.GetValue(_commit) is { } commit)
+        {
+            request = request with { IsCommit = true, Description = $"Deploy {commit}" };
+        }
+
         if (request.Timeout <= TimeSpan.Zero) throw new UsageException("--timeout must be positive, such as 10m");
         await new AppDeployer(request, terminal).DeployAsync(() => options.Connect(parsed, terminal), stop);
     }
