@@ -40,7 +40,7 @@ public sealed class PreemptionRule
         _tier = new(tree, pod.Queue.Tier);
         Pod = pod;
         Reservation = reservation;
-        Requests = [.. requests.Where(request => request.Amount > 0 && tree.Table.TotalOf(request.Resource) > 0)];
+        Requests = CountedOf(tree.Table, requests, pod.Class.IsRevocable);
         Guarantee = pod.Class.IsRevocable ? null : tree.FindGuarantee(pod.Queue, requests);
         Situation = PreemptionHistory.SituationOf(tree, pod.Queue, Requests);
     }
@@ -52,7 +52,7 @@ public sealed class PreemptionRule
 
     internal Reservation? Reservation { get; }
 
-    /// <summary>The requests that count for shares.</summary>
+    /// <summary>The resources that count for shares: those that the pod requests, and always CPU and memory.</summary>
     internal ImmutableArray<ResourceAmount> Requests { get; }
 
     /// <summary>Identifies the pod's size and its queue's usage.</summary>
@@ -132,6 +132,21 @@ public sealed class PreemptionRule
     /// </summary>
     internal int LevelOf(QueueNode queue) => RivalOf(queue).Level;
 
+    // If only requested resources counted, a queue with most of the CPUs could evict others for pods without a CPU
+    // request, at no cost to its own share.
+    private static ImmutableArray<ResourceAmount> CountedOf(
+        NodeTable table, ImmutableArray<ResourceAmount> requests, bool isRevocable)
+    {
+        var counted = requests.Where(request => request.Amount > 0).ToList();
+        foreach (var regular in (ReadOnlySpan<int>)[NodeTable.CpuResource, NodeTable.MemoryResource])
+        {
+            var resource = isRevocable ? table.RevocableOf(regular) : regular;
+            if (NodeTable.AmountOf(requests, resource) == 0) counted.Add(new(resource, 0));
+        }
+
+        return [.. counted.Where(request => table.TotalOf(request.Resource) > 0)];
+    }
+
     private bool DisplacesRevocable =>
         !Pod.Class.IsRevocable && (Pod.IsCritical || Pod.Queue.Tier != QueueTier.Preemptible);
 
@@ -189,7 +204,7 @@ public sealed class PreemptionRule
             var change = ChangeOf(rival.Side, resource, victim);
             var left = (double)_tree.RunningOf(rival.Side, resource) + change - AmountOf(victim, resource);
             share = Math.Max(share, left / (double)_tree.Table.TotalOf(resource));
-            if (isAboveEqualPart) continue;
+            if (isAboveEqualPart || Requests[index].Amount == 0) continue;
             var equalPart = _tier.PoolOf(rival.Side.Parent!, resource) * _tier.FractionOf(rival.Side, rival.OwnSide);
             isAboveEqualPart = _tier.UsedBy(rival.Side, resource) + change > equalPart * (1 + Guarantees.Rounding);
         }
@@ -223,7 +238,6 @@ public sealed class PreemptionRule
         return _rivals[queue] = new(side, ownSide, ShareOf(ownSide, podCount: 1), level, isHeld);
     }
 
-    // Only the resources that the pod requests count.
     private double ShareOf(QueueNode side, int podCount)
     {
         var share = 0.0;

@@ -37,6 +37,20 @@ public static class Guarantees
         return null;
     }
 
+    /// <summary>Returns a resource in which such a pod would exceed its nearest guarantee, or null.</summary>
+    public static int? FindExceededGuarantee(
+        this QueueTree tree, QueueNode queue, ImmutableArray<ResourceAmount> requests)
+    {
+        if (queue.NearestGuaranteed is not { } node || !AppliesTo(node, requests)) return null;
+        foreach (var (resource, amount) in requests)
+        {
+            var used = (double)(tree.RunningOf(node, resource) + amount);
+            if (amount > 0 && FillOf(tree.Table, node, resource, used) > 1 + Rounding) return resource;
+        }
+
+        return null;
+    }
+
     /// <summary>Returns whether a pod requests a resource that a queue's guarantee names.</summary>
     internal static bool AppliesTo(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {

@@ -28,13 +28,22 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     private long _pausedAt;
     private TimeSpan _pause;
 
+    /// <summary>If the last call came during a pause, how long that still lasted. Otherwise null.</summary>
+    public TimeSpan? PostponedFor { get; private set; }
+
     /// <summary>Chooses nodes for the pods that may preempt, and deletes their victims.</summary>
     /// <returns>Whether any nomination or reservation changed, or some pods have yet to be tried.</returns>
     public async Task<bool> PreemptAsync(ClusterState state, CancellationToken cancellationToken)
     {
+        PostponedFor = null;
         await CapGracePeriodsAsync(state, cancellationToken);
         if (!state.Waiting.Any() && !state.Demanding.Any() && state.Reserving.Count == 0) return false;
-        if (context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
+        if (context.Time.GetElapsedTime(_pausedAt) is var paused && paused < _pause)
+        {
+            PostponedFor = _pause - paused;
+            return false;
+        }
+
         var start = context.Time.GetTimestamp();
         var evictions = _selector.Choose(state);
         var tasks = _selector.ChooseForFrameworks(state);

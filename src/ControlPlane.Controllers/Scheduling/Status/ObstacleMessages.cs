@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Scheduler.Queues;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 
@@ -36,6 +37,12 @@ internal sealed class ObstacleMessages(ClusterState state)
             _ => (null, null),
         };
         if (cause is null) return null;
+        if (obstacle is Obstacle.Tier or Obstacle.Share
+            && state.Queues.Tree.FindExceededGuarantee(pod.Queue.Node!, pod.Class.Requests) is { } resource)
+        {
+            cause += $", and the guarantee covers no more {state.Nodes.ResourceName(resource)}";
+        }
+
         var rollout = IsRollingOut(pod) ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
         return new($"Nothing is preempted: {cause}.", $"{cure}.{rollout}");
     }

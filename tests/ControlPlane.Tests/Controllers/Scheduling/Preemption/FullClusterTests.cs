@@ -95,6 +95,56 @@ public sealed class FullClusterTests : IDisposable
         Assert.Equal((0, 0), (Count("other"), _cluster.VictimCount));
     }
 
+    [Theory]
+    [InlineData(18, 0)]
+    [InlineData(3, 1)]
+    public async Task A_pod_without_a_cpu_request_still_answers_for_its_queues_cpus(int cpuCount, int startedCount)
+    {
+        for (var node = 0; node < 3; node++) _cluster.Add(Other with { MemoryGi = 10 }, 2, $"n{node}");
+        await RunAsync(Dev, cpuCount);
+        await RunAsync(new("cache", "dev", Cpu: 0, MemoryGi: 16));
+        Assert.Equal((startedCount, startedCount), (Count("cache"), _cluster.VictimCount));
+    }
+
+    [Fact]
+    public async Task The_message_names_the_resource_in_which_a_guarantee_is_used_up()
+    {
+        _cluster.AddQueue("small", "'guarantee':{'cpu':'6'}");
+        await RunAsync(Web, 24);
+        await RunAsync(new("cache", "small", MemoryGi: 30));
+        Assert.Contains("the guarantee covers no more memory", MessageOf("cache"));
+    }
+
+    [Fact]
+    public async Task A_tainted_pool_does_not_count_as_room_for_the_others()
+    {
+        _cluster.AddNode("gpu", cpu: 64, spec: "{'taints':[{'key':'gpu','effect':'NoSchedule'}]}");
+        await RunAsync(Dev, 30);
+        await RunAsync(Web, 4);
+        Assert.Equal((4, 20), (Count("web"), Count("dev")));
+    }
+
+    [Fact]
+    public async Task A_gang_starts_beside_a_replica_that_can_never_be_placed()
+    {
+        await RunAsync(Web with { More = Rule("podAntiAffinity", "web") }, 4);
+        await RunAsync(Dev, 21);
+        _cluster.AddGang(Other, 4);
+        await _cluster.SettleAsync();
+        Assert.Equal((3, 17, 4), (Count("web"), Count("dev"), Count("other")));
+    }
+
+    [Fact]
+    public async Task A_sibling_on_another_node_makes_room_under_a_parents_limit()
+    {
+        _cluster.AddQueue("team", "'limit':{'cpu':'8'}");
+        _cluster.AddQueue("staging", "'parent':'team'");
+        _cluster.AddQueue("live", "'parent':'team','tier':'production','guarantee':{'cpu':'4'}");
+        _cluster.Add(new("trial", "staging"), 8, "n0");
+        await RunAsync(new("shop", "live") { Selector = ("host", "n1") });
+        Assert.Equal((1, 7), (Count("shop"), Count("trial")));
+    }
+
     [Fact]
     public async Task A_reservation_yields_to_whatever_could_preempt_it_and_is_named_to_the_rest()
     {

@@ -21,6 +21,9 @@ internal sealed record ModelPod(string Name, App App, ModelQueue Queue, int Prio
 
     public IEnumerable<int> Requested => SharingOracle.Resources.Where(resource => Requests[resource] > 0);
 
+    /// <summary>The resources in which shares are compared for this pod.</summary>
+    public IEnumerable<int> Counted => Requested.Union([0, 1]);
+
     public bool IsCritical => App is { Namespace: "kube-system", PriorityClass: "system-node-critical" };
 
     public bool IsRevocable { get; init; }
@@ -116,7 +119,7 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
         return ShareOf(SideOf(victim, parent), rest) >= ShareOf(SideOf(pod, parent), [.. before, pod]) - Rounding
             && IsAboveEqualPart(pod, victim, before, left);
 
-        double ShareOf((string Name, int Weight) side, List<ModelPod> running) => pod.Requested.Max(resource =>
+        double ShareOf((string Name, int Weight) side, List<ModelPod> running) => pod.Counted.Max(resource =>
             Sum(running.Where(other => IsOn(side, parent, other)), resource) / TotalOf(resource)) / side.Weight;
     }
 
