@@ -1,5 +1,6 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography;
+using Org.BouncyCastle.Math.EC.Rfc8032;
 
 namespace ControlPlane.ApiServer.Backends.Certificates;
 
@@ -82,7 +83,9 @@ internal static class CertificateSignature
     private static bool VerifyEd25519(byte[] key, byte[] signed, byte[] signature)
     {
         var info = new AsnReader(key, AsnEncodingRules.BER).ReadSequence();
-        return info.ReadSequence().ReadObjectIdentifier() == Ed25519Oid
-            && Ed25519.Verify(info.ReadBitString(out _), signed, signature);
+        if (info.ReadSequence().ReadObjectIdentifier() != Ed25519Oid) return false;
+        var point = info.ReadBitString(out _);
+        return point.Length == Ed25519.PublicKeySize && signature.Length == Ed25519.SignatureSize
+            && Ed25519.Verify(signature, 0, point, 0, signed, 0, signed.Length);
     }
 }
