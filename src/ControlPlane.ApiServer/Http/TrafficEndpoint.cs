@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Reads;
-using ControlPlane.ApiServer.Storage;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
