@@ -14,6 +14,9 @@ namespace ControlPlane.Tooling.Apps;
 internal sealed record AppBaseline(
     JsonObject? Ingress, bool SpeaksHttp1, bool HasLegacyDefaults, JsonObject Config, JsonObject Saved)
 {
+    /// <summary>The claims that the current release mounts.</summary>
+    public IReadOnlyList<string> Claims { get; init; } = [];
+
     /// <param name="current">Null if the app has no release.</param>
     public static async Task<AppBaseline> ReadAsync(AppStore store, AppVersion? current, CancellationToken stop)
     {
@@ -34,7 +37,10 @@ internal sealed record AppBaseline(
         }
 
         var speaksHttp1 = !protocols.Any(protocol => protocol is "kubernetes.io/h2c" or "h2c" or "grpc");
-        return new(ingress?.ToDocument(), speaksHttp1, hasLegacyDefaults, config, saved);
+        return new(ingress?.ToDocument(), speaksHttp1, hasLegacyDefaults, config, saved)
+        {
+            Claims = [.. current?.Claims.Select(claim => claim.Name) ?? []],
+        };
     }
 
     /// <summary>Adds to a version what depends on the app's state.</summary>
@@ -44,7 +50,7 @@ internal sealed record AppBaseline(
         CheckedHost = SpeaksHttp1 ? HostsAfter(version).FirstOrDefault("localhost") : null,
     };
 
-    /// <summary>Describes how a release changes the hosts and variables. It never shows a value.</summary>
+    /// <summary>Describes how a release changes the hosts, variables and volumes. It never shows a value.</summary>
     public IEnumerable<string> ChangesTo(AppVersion version, JsonObject config)
     {
         var oldHosts = AppVersion.HostsOf(Ingress);
@@ -58,6 +64,7 @@ internal sealed record AppBaseline(
             ("Added variable", newNames.Where(name => !Config.ContainsKey(name))),
             ("Changed variable", newNames.Where(name => Config[name] is { } old && old.Text() != config.Text(name))),
             ("Removed variable", oldNames.Except(newNames)),
+            ("Unmounted claim", Claims.Except(version.Claims.Select(claim => claim.Name))),
         ];
         return from change in changes
                from name in change.Names.Order(StringComparer.Ordinal)

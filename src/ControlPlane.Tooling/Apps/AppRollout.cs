@@ -100,6 +100,7 @@ internal sealed class AppRollout(AppReleaser releaser, ReleaseLock held, AppRele
         {
             var template = deployment.Object("spec", "template") ?? throw AppVersion.NoDeployment(App.NameOf(process));
             template.Metadata().ObjectOrNew("annotations")[RestartAnnotation] = now;
+            RolloutOrder.SetStrategy(deployment!, App.Settings.Of(process).Object("volumes")?.Count > 0);
             return deployment!;
         }, stop);
     }

@@ -25,14 +25,21 @@ internal static class DatabaseCarryOver
     /// <summary>Returns the promoted version with the target's databases, and those that only the source has.</summary>
     /// <param name="target">The target's current version, or null.</param>
     /// <param name="config">The target's config.</param>
-    public static AppVersion ForPromotion(
-        AppVersion promoted, AppVersion source, AppVersion? target, JsonObject config, TerminalWriter output)
+    /// <param name="copiesAll">Whether a database that both have gets the source's settings.</param>
+    public static AppVersion ForPromotion(AppVersion promoted, AppVersion source, AppVersion? target,
+        JsonObject config, TerminalWriter output, bool copiesAll = false)
     {
         var databases = AppDatabase.AllOf(target);
         foreach (var offered in AppDatabase.AllOf(source).Select(one => MovedTo(promoted.Namespace, one)))
         {
             var engine = offered.Engine.Name;
-            if (AppDatabase.Find(target, offered.Engine) is { } own)
+            var own = AppDatabase.Find(target, offered.Engine);
+            if (own is not null && copiesAll)
+            {
+                databases.RemoveAll(one => one.Engine == offered.Engine);
+                databases.Add(offered);
+            }
+            else if (own is not null)
             {
                 if (JsonNode.DeepEquals(own.Settings, offered.Settings)) continue;
                 output.WriteLine($"{engine}: {promoted.Namespace} keeps {Fields.Show(own.Settings)}; "

@@ -9,6 +9,14 @@ internal static class Promotion
     // How large a process is depends on its environment. Everything else is what the code needs.
     private static readonly string[] Sizes = ["cpu", "memory", "replicas"];
 
+    /// <summary>Returns the port of the source's image, unless a user or the scheduler chooses the ports.</summary>
+    public static int PortOf(AppVersion source, AppVersion target)
+    {
+        const string Flag = AppVersion.FlagAnnotationPrefix + "port";
+        var isChosen = source.Flags.ContainsKey(Flag) || target.Flags.ContainsKey(Flag);
+        return isChosen || source.Port == 0 || target.Port == 0 ? target.Port : source.Port;
+    }
+
     /// <summary>Returns the source's settings, with the sizes of the processes that the target already has.</summary>
     public static AppSettings Merge(AppVersion source, AppVersion target)
     {

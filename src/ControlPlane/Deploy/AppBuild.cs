@@ -72,6 +72,9 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         foreach (var name in app.Settings.Document.Texts(Process, "config"))
         {
             var key = new JsonObject { ["name"] = $"{app.Name}-env", ["key"] = name };
+
+            // A database's URL is set by the first release, which follows the first build.
+            if (AppDatabase.AllOf(app).Exists(database => database.Variable == name)) key["optional"] = true;
             AppVersion.SetItem(container, "env", name, "valueFrom", new JsonObject { ["secretKeyRef"] = key });
         }
 

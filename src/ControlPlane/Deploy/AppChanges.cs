@@ -108,13 +108,15 @@ internal static partial class AppChanges
                 Namespace = @namespace,
                 Image = image,
                 Processes = source.Version.Processes,
+                Port = Promotion.PortOf(source.Version, current),
                 Settings = copiesAll ? source.Version.Settings : Promotion.Merge(source.Version, current),
                 UserId = source.Version.UserId,
             };
             var config = await target.Store.ConfigAsync(null, stop);
             version = AppSchedules.ForPromotion(version, source.Version);
             var replaced = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
-            version = DatabaseCarryOver.ForPromotion(version, source.Version, replaced, config, app.Terminal.Out);
+            version = DatabaseCarryOver.ForPromotion(
+                version, source.Version, replaced, config, app.Terminal.Out, copiesAll);
             return new(version.WithHosts(hosts), config, $"Promote v{source.Number} of {app.Store.Namespace}");
         }, stop);
         await PrintDifferencesAsync(app, source.Version, target.Store, release.Version, stop);

@@ -58,7 +58,8 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, stop);
 
         // The release validates again under its lock. This check fails before minutes are spent on a build.
-        if (request.Name is null) await AppNames.RequireNoRenameAsync(store, request.Directory, stop);
+        var isNameChosen = request.Name is not null && !request.IsCommit;
+        if (!isNameChosen) await AppNames.RequireNoRenameAsync(store, request.Directory, stop);
         await AppRollout.ValidateAsync(store, app, stop);
         await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
         if (isDryRun)

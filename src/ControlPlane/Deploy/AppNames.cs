@@ -53,7 +53,7 @@ internal static partial class AppNames
                 || version.Settings.Document.Text(AppSettings.DirectoryKey) == Path.GetFileName(directory));
         if (other is null) return;
         throw new CommandException($"a directory of this name was deployed as the app \"{other.Name}\", whose data "
-            + $"\"{store.Name}\" would not get. Set `name: {other.Name}` in {AppSettings.FileName}, or add "
+            + $"\"{store.Name}\" would not get. Set `name: {other.Name}` in {AppSettings.FileName}, or deploy with "
             + $"--name {store.Name} once to create a separate app");
 
         // A damaged release of an unrelated app must not stop this one.

@@ -1,3 +1,5 @@
+using System.Text;
+using System.Text.RegularExpressions;
 using ControlPlane.Tooling.Apps;
 using ControlPlane.Tooling.Messages;
 
@@ -5,7 +7,7 @@ namespace ControlPlane.Deploy;
 
 /// <summary>A local file to import into a database.</summary>
 /// <param name="Format"><c>sql</c>, <c>archive</c> or <c>rdb</c>.</param>
-internal sealed record DatabaseDump(FileStream Content, string Format) : IAsyncDisposable
+internal sealed partial record DatabaseDump(FileStream Content, string Format) : IAsyncDisposable
 {
     private const int SampleBytes = 4096, TarMagicOffset = 257;
 
@@ -50,6 +52,12 @@ internal sealed record DatabaseDump(FileStream Content, string Format) : IAsyncD
             throw new CommandException($"{path} is from pg_dumpall; dump one database with `pg_dump -Fc`");
         }
 
+        // Such a script leaves the staging database, and could drop the live one.
+        if (DatabaseStatement().IsMatch(Encoding.Latin1.GetString(head)))
+        {
+            throw new CommandException($"{path} creates or selects a database; dump it again without --create");
+        }
+
         // psql takes the end of a truncated file for the end of the script.
         var isTruncated = head.AsSpan().IndexOf("-- PostgreSQL database dump"u8) >= 0
             && tail.AsSpan().IndexOf("-- PostgreSQL database dump complete"u8) < 0;
@@ -62,4 +70,7 @@ internal sealed record DatabaseDump(FileStream Content, string Format) : IAsyncD
             return sample[..content.ReadAtLeast(sample, sample.Length, throwOnEndOfStream: false)];
         }
     }
+
+    [GeneratedRegex(@"^(\\c(onnect)?|(drop|create) database)\s", RegexOptions.Multiline | RegexOptions.IgnoreCase)]
+    private static partial Regex DatabaseStatement();
 }

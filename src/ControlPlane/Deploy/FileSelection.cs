@@ -44,7 +44,7 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         // Git also lists a directory whose files are all ignored, and none of them may be left.
         var files = Paths.Where(path => !Directory.Exists(Path.Combine(root, path)));
         Warn("Git ignores these, but they go into the image",
-            files.Select(path => path.Split('/')[0]).Distinct().Where(isIgnored),
+            files.Select(path => ParentsOf(path).Append(path).FirstOrDefault(isIgnored)).OfType<string>().Distinct(),
             "list them in .dockerignore to leave them out");
     }
 

@@ -33,6 +33,7 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
         await CliAsync(0, "app remote -a shop");
         Assert.Contains("git remote remove controlplane", await CliAsync(1, "app remote -a other"));
 
+        await GitAsync(0, "checkout --detach");
         File.WriteAllText(_pool.Scratch["shop/page"], "uncommitted");
         var push = $"push -o from={_pool.Scratch["base.tar"]} controlplane";
         Assert.Contains("Released v1", await GitAsync(0, $"{push} HEAD:main"));

@@ -18,9 +18,13 @@ public sealed class ImageDeployTests(ITestOutputHelper output) : IAsyncDisposabl
 
         _app.Write("index.html", "static");
         _app.Write(".env.local", "TOKEN=secret");
-        _app.Write(".gitignore", ".env*");
+        _app.Write(".gitignore", ".env*\ndraft.html");
+        _app.Write("blog/index.html", "blog");
+        _app.Write("blog/draft.html", "draft");
         await _app.ShellAsync("git init -q shop");
-        Assert.Matches(@"(?s)Detected a static site.*Git ignores: \.env\.local", await _app.DeployAsync());
+        var report = await _app.DeployAsync();
+        Assert.Matches(@"(?s)Detected a static site.*Git ignores: \.env\.local", report);
+        Assert.Contains("they go into the image: blog/draft.html", report);
         Assert.Equal("static", await _app.FetchAsync("/"));
         Assert.Equal("404", await _app.FetchAsync("/.env.local"));
 

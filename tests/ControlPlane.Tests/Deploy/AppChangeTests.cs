@@ -74,6 +74,25 @@ public sealed class AppChangeTests
     }
 
     [Fact]
+    public void A_volume_that_is_no_longer_mounted_is_reported()
+    {
+        var baseline = new AppBaseline(null, true, false, [], []) { Claims = ["shop.volume-a", "shop.volume-b"] };
+        Assert.Equal(["Unmounted claim shop.volume-b"], baseline.ChangesTo(App("{volumes: {a: {path: /a}}}"), []));
+    }
+
+    [Theory]
+    [InlineData(8080, false, 3000)]
+    [InlineData(8080, true, 8080)]
+    [InlineData(0, false, 0)]
+    public void A_promotion_carries_the_port_of_the_image(int port, bool isChosen, int expected)
+    {
+        var flags = new Dictionary<string, string>();
+        if (isChosen) flags[AppVersion.FlagAnnotationPrefix + "port"] = $"{port}";
+        var target = App("{}") with { Port = port, Flags = flags };
+        Assert.Equal(expected, Promotion.PortOf(App("{}") with { Port = 3000 }, target));
+    }
+
+    [Fact]
     public void Every_change_of_a_variable_is_reported_without_its_value()
     {
         var baseline = new AppBaseline(null, true, false, Yaml("{A: x, B: x, C: x}"), Yaml("{STAGED: x}"));

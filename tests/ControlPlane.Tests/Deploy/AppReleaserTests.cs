@@ -63,6 +63,24 @@ public sealed class AppReleaserTests
     }
 
     [Fact]
+    public async Task A_restart_stops_a_process_with_a_volume_first_although_its_last_deploy_did_not()
+    {
+        var app = new App();
+        var version = App.VersionOf("one", "old");
+        version.Settings.Of("web")!["volumes"] = JsonNode.Parse("""{"data": {"path": "/data"}}""");
+        await app.Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(version, [], "")), Stop);
+        var store = new AppStore(app.Api, "ns", "shop");
+        var key = store.KeyOf(Deployment.Resource, "shop-web");
+        await store.WriteAsync(key, deployment =>
+        {
+            RolloutOrder.SetStrategy(deployment!, hasVolume: false);
+            return deployment!;
+        }, Stop);
+        await app.Releaser.RestartAsync(["web"], Stop);
+        Assert.Equal("Recreate", app.Api.Find(key)!.ToDocument().Text("spec", "strategy", "type"));
+    }
+
+    [Fact]
     public async Task A_host_of_another_namespace_is_rejected_before_anything_changes()
     {
         var app = new App();

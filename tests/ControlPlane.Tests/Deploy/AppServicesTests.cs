@@ -112,6 +112,15 @@ public sealed class AppServicesTests : IDisposable
     }
 
     [Fact]
+    public void A_promotion_of_all_settings_changes_the_targets_database()
+    {
+        var source = App(Postgres);
+        var target = App("databases: {postgres: {version: 16}}");
+        var promoted = DatabaseCarryOver.ForPromotion(source, source, target, [], TerminalWriter.Null, copiesAll: true);
+        Assert.Equal("17", $"{Assert.Single(AppDatabase.AllOf(promoted)).Version}");
+    }
+
+    [Fact]
     public void A_promoted_database_has_the_image_of_its_own_namespace()
     {
         var source = App("databases: {redis: {version: 8, image: 'controlplane.internal/default/redis:8'}}");
@@ -157,6 +166,8 @@ public sealed class AppServicesTests : IDisposable
 
     [Theory]
     [InlineData("", "is empty")]
+    [InlineData("SET row_security = off;\nDROP DATABASE app;\n", "without --create")]
+    [InlineData("\\connect app\ncreate table a ();", "without --create")]
     [InlineData("REDIS0010", "is not a dump of postgres")]
     [InlineData("--\n-- PostgreSQL database dump\n--\ncreate table a ();", "is truncated")]
     [InlineData("--\n-- PostgreSQL database cluster dump\n", "is from pg_dumpall")]

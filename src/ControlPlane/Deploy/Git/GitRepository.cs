@@ -11,6 +11,8 @@ internal sealed class GitRepository(string directory, string? gitDirectory = nul
 {
     private const string SubmoduleMode = "160000";
 
+    public string DirectoryName => Path.GetFileName(directory);
+
     /// <summary>
     /// Returns the repository for which Git has started this process. Removes the variables that name it, which would
     /// otherwise apply to submodules and exported files too.

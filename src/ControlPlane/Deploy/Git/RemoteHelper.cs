@@ -6,8 +6,8 @@ namespace ControlPlane.Deploy.Git;
 
 /// <summary>Speaks the protocol of gitremote-helpers(7), and deploys the commit that is pushed.</summary>
 /// <remarks>
-/// The cluster stores no Git objects. The remote therefore lists no branch, and every push deploys, even that of the
-/// same or an older commit.
+/// The cluster stores no Git objects. The remote therefore lists its branches without a commit, and every push deploys,
+/// even that of the same or an older commit.
 /// </remarks>
 /// <param name="terminal">Its input and output belong to Git. The user sees its errors.</param>
 /// <param name="runAsync">Runs a command line of this binary, and returns the exit code.</param>
@@ -44,7 +44,7 @@ internal sealed class RemoteHelper(
                     terminal.Out.WriteLines(["push", "option", ""]);
                     break;
                 case ["list", "for-push"]:
-                    terminal.Out.WriteLine();
+                    terminal.Out.WriteLines([.. Branches.Select(branch => $"? {branch}"), ""]);
                     break;
                 case ["option", var name, var value]:
                     terminal.Out.WriteLine(SetOption(name, value));
@@ -120,7 +120,8 @@ internal sealed class RemoteHelper(
         var scratch = Directory.CreateTempSubdirectory("controlplane-push-");
         try
         {
-            var files = Path.Combine(scratch.FullName, "files");
+            // A deploy recognizes a renamed app by the name of its directory.
+            var files = Path.Combine(scratch.FullName, "files", repository.DirectoryName);
             await repository.ExportAsync(commit, files, Path.Combine(scratch.FullName, "index"), stop);
             return await runAsync(["deploy", files, .. flags]);
         }
