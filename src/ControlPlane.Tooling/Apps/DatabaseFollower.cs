@@ -1,7 +1,6 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Views;
 using ControlPlane.Client;
 using ControlPlane.Platform;
 using ControlPlane.Tooling.Messages;

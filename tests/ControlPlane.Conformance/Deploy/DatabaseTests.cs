@@ -1,6 +1,5 @@
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;
-using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Deploy;
 
