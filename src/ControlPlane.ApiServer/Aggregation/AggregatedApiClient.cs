@@ -27,8 +27,8 @@ internal sealed class AggregatedApiClient(
     public async Task<JsonObject> SendAsync(
         string group, string version, string path, JsonObject? replacement, CancellationToken cancellationToken)
     {
-        var service = services.Find(group, version) ?? throw new ApiException(new ApiStatus(
-            404, "NotFound", $"there is no APIService {version}.{group}; install an adapter that serves it"));
+        var service = services.Find(group, version) ?? throw ApiErrors.NotServed(
+            $"there is no APIService {version}.{group}; install an adapter that serves it");
         services.RequireAvailable(service);
         var json = replacement is null ? default(ReadOnlyMemory<byte>?) : JsonBytes.Of(replacement);
         var slots = _slots.GetOrAdd(service.Name, _ => new SemaphoreSlim(RequestsPerServiceMax));

@@ -15,7 +15,7 @@ namespace ControlPlane.ApiServer.Http;
 internal sealed class TrafficEndpoint(ApiPipeline pipeline)
 {
     public static AccessRequest AccessOf(HttpRequest request) =>
-        AccessRequest.For("get", Service.Resource, Required(request, "namespace"), Required(request, "service"), null);
+        AccessRequest.For("get", Service.Resource, request.Text("namespace"), request.Text("service"), null);
 
     public async Task ServeAsync(HttpContext http)
     {

@@ -59,7 +59,7 @@ internal sealed class ExtensionScale(IExtensionClient client, ResourceKey key, J
         var latest = new ExtensionScale(client, key, wanted);
         if (latest.Uid != Uid || latest.Replicas != Replicas)
         {
-            throw new ApiException(new ApiStatus(409, "Conflict", $"{key.Name} has been scaled or replaced"));
+            throw ApiErrors.Conflict(key.Resource, key.Name, "it has been scaled or replaced");
         }
 
         wanted["spec"] = new JsonObject { ["replicas"] = replicas };
