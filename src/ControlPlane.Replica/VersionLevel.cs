@@ -10,9 +10,9 @@ public static class VersionLevel
     /// <remarks>
     /// Level 1 has disk IDs and removed IDs in configurations. Level 2 adds <see cref="OverheadCounts"/> and
     /// <see cref="SnapshotVersion3"/>. Level 3 adds <see cref="Encryption"/>. Level 4 has all that is new in 0.3.0,
-    /// and level 5 all that is new in 0.4.0.
+    /// level 5 all that is new in 0.4.0, and level 6 all that is new in 0.5.0.
     /// </remarks>
-    public const int Current = 5;
+    public const int Current = 6;
 
     /// <summary>
     /// The highest floor that a cluster reaches on its own. A higher one needs

@@ -94,6 +94,9 @@ public sealed record ClusterFeature(string Name, string Description)
     /// <summary>Lets the version floor rise to 5. Disabling it does not lower the floor.</summary>
     internal static ClusterFeature VersionLevel5 { get; } = AddVersionLevel(ProductRelease.V04, ProductRelease.V03);
 
+    /// <summary>Lets the version floor rise to 6. Disabling it does not lower the floor.</summary>
+    internal static ClusterFeature VersionLevel6 { get; } = AddVersionLevel(ProductRelease.V05, ProductRelease.V04);
+
     /// <summary>The first release whose servers know this feature.</summary>
     internal ProductRelease Release { get; private init; } = ProductRelease.V02;
 

@@ -12,4 +12,6 @@ internal sealed record ProductRelease(string Name, int VersionLevel)
     public static ProductRelease V03 { get; } = new("0.3", VersionLevel: 4);
 
     public static ProductRelease V04 { get; } = new("0.4", VersionLevel: 5);
+
+    public static ProductRelease V05 { get; } = new("0.5", VersionLevel: 6);
 }

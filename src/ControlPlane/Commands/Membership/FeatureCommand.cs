@@ -104,8 +104,8 @@ internal static class FeatureCommand
         var command = new CommandWithExamples("enable",
             "Turn a feature, or the features of a release, on for the whole cluster. A release leaves out its version "
             + "level and the features that you have disabled.", """
-            controlplane feature enable 0.4 --dry-run
-            controlplane feature enable 0.4
+            controlplane feature enable 0.5 --dry-run
+            controlplane feature enable 0.5
             controlplane feature enable ingress
             """)
         {

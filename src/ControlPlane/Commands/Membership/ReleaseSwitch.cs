@@ -14,13 +14,12 @@ namespace ControlPlane.Commands.Membership;
 /// </summary>
 internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<ClusterFeature> features)
 {
-    /// <summary>The switches of the releases that have features, oldest first.</summary>
+    /// <summary>The switch of each release, oldest first.</summary>
     public static IReadOnlyList<ReleaseSwitch> All { get; } =
     [
-        .. ClusterFeature.All.Where(feature => !feature.IsVersionLevel)
-            .GroupBy(feature => feature.Release)
+        .. ClusterFeature.All.GroupBy(feature => feature.Release)
             .OrderBy(group => group.Key.VersionLevel)
-            .Select(group => new ReleaseSwitch(group.Key, [.. group])),
+            .Select(group => new ReleaseSwitch(group.Key, [.. group.Where(feature => !feature.IsVersionLevel)])),
     ];
 
     public ProductRelease Release => release;

@@ -76,6 +76,7 @@ public sealed class VersionLevelTests : IAsyncLifetime
     [InlineData("version-level-4: 'true', version-level-5: 'false'", 4)]
     [InlineData("version-level-5: 'true'", 5)]
     [InlineData("version-level-4: 'false', version-level-5: 'true'", 5)]
+    [InlineData("version-level-5: 'false', version-level-6: 'true'", 6)]
     [InlineData("version-level-4: 'true', version-level-99: 'true'", 4)]
     public async Task The_highest_known_switch_allows_its_level_and_the_lower_ones(string data, int allowed)
     {
