@@ -30,7 +30,7 @@ internal sealed class Terminal(TextWriter @out,
     /// <summary>Whether <see cref="Out"/> is a file or a pipe.</summary>
     public bool IsOutRedirected { get; init; }
 
-    /// <summary>Whether a user types <see cref="In"/> and reads <see cref="Error"/>, and so can be asked.</summary>
+    /// <summary>Whether a user typed the command, reads <see cref="Error"/> and can type an answer.</summary>
     public bool CanPrompt { get; init; }
 
     /// <summary>Opens the bytes behind <see cref="Out"/>. Null if it takes only text.</summary>
@@ -63,7 +63,7 @@ internal sealed class Terminal(TextWriter @out,
         {
             IsOutRedirected = Console.IsOutputRedirected,
             IsOutOfProcess = true,
-            CanPrompt = !Console.IsInputRedirected && !Console.IsErrorRedirected,
+            CanPrompt = !Console.IsInputRedirected && !Console.IsErrorRedirected && ForegroundJob.IsLedByThisProcess(),
             // A Windows console would read UTF-8 in its own code page.
             OpenOutStream = isWindows && !Console.IsOutputRedirected ? null : Console.OpenStandardOutput,
         };

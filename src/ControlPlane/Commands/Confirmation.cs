@@ -4,7 +4,7 @@ using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The question that a command asks on a terminal before it destroys data. Scripts are never asked.</summary>
+/// <summary>The question that a typed command asks before it destroys data. Scripts are never asked.</summary>
 internal sealed class Confirmation(Terminal terminal)
 {
     public Option<bool> Option { get; } =

@@ -23,6 +23,28 @@ public sealed class CliReferenceTests
         The exit code is 0 on success, 1 if the command failed or was rejected, 2 for an invalid command line, and 130
         after Ctrl-C interrupted the command.
 
+        ## Questions
+
+        A command that has `--yes` asks before it destroys data, but only if you typed it. A script's command is not
+        asked, even if the script was started from a terminal. A command asks if its standard input and error are the
+        terminal, and if it, or the `sudo` that started it, leads the terminal's foreground process group.
+
+        | Command | Asks |
+        |---|---|
+        | Typed, also with `sudo`, as the first of a pipeline, or in a typed loop | Yes |
+        | In a script or a Makefile, also with `sudo` | No |
+        | In the background, after a pipe, or under a wrapper such as `xargs` or `timeout` | No |
+        | On Windows, which has no foreground process groups | No |
+
+        In these cases a script's command looks like a typed one, and asks. Add `--yes`, or `</dev/null`, which older
+        releases accept too:
+
+        - The script ends with `exec controlplane …`, is read with `source`, or turns on job control with `set -m`.
+        - The command is the last of a typed `sh -c '…'`, which most shells run with `exec`.
+        - The command gets its own terminal, as from `ssh -t`, `docker run -it` or `script -c`.
+
+        ## Commands
+
         """;
 
     [Fact]
