@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 
 namespace ControlPlane.Platform;
 
@@ -16,7 +17,10 @@ internal enum ProxyPolicy
 internal static class HttpHandlers
 {
     /// <summary>Returns a handler that stores no cookies and follows no redirects.</summary>
-    /// <param name="trust">From <c>ClientTls</c>, or with a chain policy from <c>Trust</c>.</param>
+    /// <param name="trust">
+    /// From <c>ClientTls</c>, or with a chain policy from <c>Trust</c>. The handler owns it. If it trusts the system's
+    /// roots, set its validation callback before this call.
+    /// </param>
     /// <param name="configure">Sets timeouts, pooling and the like.</param>
     public static SocketsHttpHandler Create(
         SslClientAuthenticationOptions trust, ProxyPolicy proxy, Action<SocketsHttpHandler>? configure = null)
@@ -25,6 +29,11 @@ internal static class HttpHandlers
         if (trust.CertificateChainPolicy is not { DisableCertificateDownloads: true })
         {
             throw new ArgumentException("set a chain policy that disables certificate downloads", nameof(trust));
+        }
+
+        if (trust.CertificateChainPolicy.TrustMode == X509ChainTrustMode.System && SystemRoots.Deferred is { } roots)
+        {
+            trust.RemoteCertificateValidationCallback = roots.CreateCallback(trust.RemoteCertificateValidationCallback);
         }
 
         var handler = new SocketsHttpHandler

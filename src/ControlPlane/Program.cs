@@ -2,6 +2,13 @@ using ControlPlane;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Deploy.Git;
+using ControlPlane.Hosting;
+using ControlPlane.Platform;
+
+// Plug-ins and the trace exporter create their own HTTP handlers, which need .NET's store of system roots (ADR 198).
+var hasForeignHandlers = args is ["plugin", "run", ..]
+    || (args is ["server" or "agent" or "dev", ..] && TraceExport.UsesTls);
+if (!hasForeignHandlers) SystemRoots.Defer();
 
 // One more thread than cores, so that a long list request does not delay Raft ticks. More would add context switches.
 ThreadPool.SetMinThreads(Environment.ProcessorCount + 1, 1);

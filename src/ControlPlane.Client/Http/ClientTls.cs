@@ -44,6 +44,9 @@ public static class ClientTls
     public static SslClientAuthenticationOptions AcceptingAnyServer()
     {
         var tls = Trusting([]);
+
+        // The result is ignored, so the system's roots need not be read.
+        tls.CertificateChainPolicy!.TrustMode = X509ChainTrustMode.CustomRootTrust;
         tls.RemoteCertificateValidationCallback = (_, _, _, _) => true;
         return tls;
     }

@@ -3,6 +3,8 @@ using System.Security.Cryptography;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
+using ControlPlane.Client.Http;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -33,6 +35,7 @@ internal sealed class S3Storage : IBackupStorage
             AuthenticationRegion = location.Region,
             DefaultConfigurationMode = DefaultConfigurationMode.Standard,
             ForcePathStyle = true,
+            HttpClientFactory = new ClientFactory(),
 
             // S3Requests has the timeouts and the retries.
             Timeout = TimeSpan.FromHours(1),
@@ -149,6 +152,16 @@ internal sealed class S3Storage : IBackupStorage
             // An attempt whose response was lost may have completed the upload.
             var stored = await _requests.SendAsync(token => _client.GetObjectMetadataAsync(Bucket, key, token), stop);
             if (stored.ContentLength != sizeBytes) throw;
+        }
+    }
+
+    // The SDK's own handler would find no system roots (ADR 198).
+    private sealed class ClientFactory : HttpClientFactory
+    {
+        public override HttpClient CreateHttpClient(IClientConfig clientConfig)
+        {
+            var handler = HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.FromEnvironment);
+            return new HttpClient(handler) { Timeout = clientConfig.Timeout ?? Timeout.InfiniteTimeSpan };
         }
     }
 }

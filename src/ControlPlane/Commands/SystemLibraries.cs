@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using ControlPlane.Platform;
 using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
@@ -12,8 +12,7 @@ internal static class SystemLibraries
     public static void Check(string command)
     {
         if (!OperatingSystem.IsLinux() || CommandsWithoutCryptography.Contains(command)) return;
-        string?[] versions = [Environment.GetEnvironmentVariable("DOTNET_OPENSSL_VERSION_OVERRIDE"), "3", "1.1", "4"];
-        if (versions.OfType<string>().Any(version => NativeLibrary.TryLoad($"libssl.so.{version}", out _))) return;
+        if (OpenSsl.IsInstalled) return;
         throw new CommandException("OpenSSL's libssl is missing. Install the package libssl3 on Debian and Ubuntu, "
             + "openssl-libs on Fedora and RHEL, or libopenssl3 on SUSE");
     }

@@ -24,7 +24,7 @@ internal sealed record UrlProbe(Uri Url, string? Problem, bool IsRefuted = false
     {
         var trust = new SslClientAuthenticationOptions
         {
-            CertificateChainPolicy = Trust.SystemRoots(),
+            CertificateChainPolicy = Trust.Only([]),
             RemoteCertificateValidationCallback = (_, _, _, _) => true,
         };
         using var http = new HttpMessageInvoker(HttpHandlers.Create(trust, ProxyPolicy.Direct));

@@ -11,10 +11,16 @@ namespace ControlPlane.Hosting;
 /// <summary>Exports spans over OTLP, as the standard <c>OTEL_*</c> variables configure it.</summary>
 internal static class TraceExport
 {
+    /// <summary>Whether the collector's URL is <c>https</c>.</summary>
+    public static bool UsesTls => Uri.TryCreate(Endpoint, UriKind.Absolute, out var url) && url.Scheme == "https";
+
+    private static string? Endpoint =>
+        Read("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") ?? Read("OTEL_EXPORTER_OTLP_ENDPOINT");
+
     /// <summary>Returns null unless a variable enables tracing. Disposing the result flushes the spans.</summary>
     public static IDisposable? Start(string service, ILogger log)
     {
-        var endpoint = Read("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") ?? Read("OTEL_EXPORTER_OTLP_ENDPOINT");
+        var endpoint = Endpoint;
         var exporter = Read("OTEL_TRACES_EXPORTER") ?? (endpoint is null ? "none" : "otlp");
         if (exporter == "none") return null;
         // These variables may be meant for other programs on the host, so they do not prevent the start.
