@@ -21,6 +21,7 @@ public interface IResource<TSelf> : IResource where TSelf : class, IResource<TSe
     static abstract ResourceDescriptor Resource { get; }
 
     /// <summary>The JSON serialization metadata of the view.</summary>
+    /// <remarks>Create it on first use. It is expensive, and most commands need only the descriptor.</remarks>
     static abstract JsonTypeInfo<TSelf> TypeInfo { get; }
 
     /// <summary>

@@ -10,7 +10,7 @@ public sealed record ConfigMap : IResource<ConfigMap>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "configmaps");
 
-    public static JsonTypeInfo<ConfigMap> TypeInfo { get; } = KindJson.TypeInfo<ConfigMap>(new ConfigMapJson());
+    public static JsonTypeInfo<ConfigMap> TypeInfo => field ??= KindJson.TypeInfo<ConfigMap>(new ConfigMapJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,8 +11,8 @@ public sealed record ControllerRevision : IResource<ControllerRevision>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "controllerrevisions");
 
-    public static JsonTypeInfo<ControllerRevision> TypeInfo { get; } =
-        KindJson.TypeInfo<ControllerRevision>(new ControllerRevisionJson());
+    public static JsonTypeInfo<ControllerRevision> TypeInfo =>
+        field ??= KindJson.TypeInfo<ControllerRevision>(new ControllerRevisionJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

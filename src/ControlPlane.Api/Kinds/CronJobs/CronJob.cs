@@ -12,7 +12,7 @@ public sealed record CronJob : IResource<CronJob>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("batch", "v1", "cronjobs");
 
-    public static JsonTypeInfo<CronJob> TypeInfo { get; } = KindJson.TypeInfo<CronJob>(new CronJobJson());
+    public static JsonTypeInfo<CronJob> TypeInfo => field ??= KindJson.TypeInfo<CronJob>(new CronJobJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

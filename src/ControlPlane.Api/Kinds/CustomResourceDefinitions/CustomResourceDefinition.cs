@@ -15,8 +15,8 @@ public sealed record CustomResourceDefinition : IResource<CustomResourceDefiniti
     public static ResourceDescriptor Resource { get; } =
         ResourceFacts.Of("apiextensions.k8s.io", "v1", "customresourcedefinitions");
 
-    public static JsonTypeInfo<CustomResourceDefinition> TypeInfo { get; } =
-        KindJson.TypeInfo<CustomResourceDefinition>(new CustomResourceDefinitionJson());
+    public static JsonTypeInfo<CustomResourceDefinition> TypeInfo =>
+        field ??= KindJson.TypeInfo<CustomResourceDefinition>(new CustomResourceDefinitionJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

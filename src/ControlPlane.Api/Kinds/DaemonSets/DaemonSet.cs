@@ -11,7 +11,7 @@ public sealed record DaemonSet : IResource<DaemonSet>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "daemonsets");
 
-    public static JsonTypeInfo<DaemonSet> TypeInfo { get; } = KindJson.TypeInfo<DaemonSet>(new DaemonSetJson());
+    public static JsonTypeInfo<DaemonSet> TypeInfo => field ??= KindJson.TypeInfo<DaemonSet>(new DaemonSetJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

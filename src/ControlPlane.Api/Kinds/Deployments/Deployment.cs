@@ -12,7 +12,7 @@ public sealed record Deployment : IResource<Deployment>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "deployments");
 
-    public static JsonTypeInfo<Deployment> TypeInfo { get; } = KindJson.TypeInfo<Deployment>(new DeploymentJson());
+    public static JsonTypeInfo<Deployment> TypeInfo => field ??= KindJson.TypeInfo<Deployment>(new DeploymentJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -10,7 +10,7 @@ public sealed record Event : IResource<Event>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "events");
 
-    public static JsonTypeInfo<Event> TypeInfo { get; } = KindJson.TypeInfo<Event>(new EventJson());
+    public static JsonTypeInfo<Event> TypeInfo => field ??= KindJson.TypeInfo<Event>(new EventJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -23,7 +23,7 @@ public sealed record Framework : IResource<Framework>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "frameworks");
 
-    public static JsonTypeInfo<Framework> TypeInfo { get; } = KindJson.TypeInfo<Framework>(new FrameworkJson());
+    public static JsonTypeInfo<Framework> TypeInfo => field ??= KindJson.TypeInfo<Framework>(new FrameworkJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -25,7 +25,7 @@ public sealed record Offer : IResource<Offer>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "offers");
 
-    public static JsonTypeInfo<Offer> TypeInfo { get; } = KindJson.TypeInfo<Offer>(new FrameworkJson());
+    public static JsonTypeInfo<Offer> TypeInfo => field ??= KindJson.TypeInfo<Offer>(new FrameworkJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

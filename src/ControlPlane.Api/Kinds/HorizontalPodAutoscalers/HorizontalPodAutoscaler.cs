@@ -12,8 +12,8 @@ public sealed record HorizontalPodAutoscaler : IResource<HorizontalPodAutoscaler
     public static ResourceDescriptor Resource { get; } =
         ResourceFacts.Of("autoscaling", "v2", "horizontalpodautoscalers");
 
-    public static JsonTypeInfo<HorizontalPodAutoscaler> TypeInfo { get; } =
-        KindJson.TypeInfo<HorizontalPodAutoscaler>(new HorizontalPodAutoscalerJson());
+    public static JsonTypeInfo<HorizontalPodAutoscaler> TypeInfo =>
+        field ??= KindJson.TypeInfo<HorizontalPodAutoscaler>(new HorizontalPodAutoscalerJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -20,7 +20,7 @@ public sealed record ImageTag : IResource<ImageTag>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "imagetags");
 
-    public static JsonTypeInfo<ImageTag> TypeInfo { get; } = KindJson.TypeInfo<ImageTag>(new ImageTagJson());
+    public static JsonTypeInfo<ImageTag> TypeInfo => field ??= KindJson.TypeInfo<ImageTag>(new ImageTagJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -16,8 +16,8 @@ public sealed record IngressClassView : IResource<IngressClassView>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses");
 
-    public static JsonTypeInfo<IngressClassView> TypeInfo { get; } =
-        KindJson.TypeInfo<IngressClassView>(new IngressClassJson());
+    public static JsonTypeInfo<IngressClassView> TypeInfo =>
+        field ??= KindJson.TypeInfo<IngressClassView>(new IngressClassJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,7 +11,7 @@ public sealed record IngressView : IResource<IngressView>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("networking.k8s.io", "v1", "ingresses");
 
-    public static JsonTypeInfo<IngressView> TypeInfo { get; } = KindJson.TypeInfo<IngressView>(new IngressJson());
+    public static JsonTypeInfo<IngressView> TypeInfo => field ??= KindJson.TypeInfo<IngressView>(new IngressJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

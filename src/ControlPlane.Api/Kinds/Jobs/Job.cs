@@ -14,7 +14,7 @@ public sealed record Job : IResource<Job>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("batch", "v1", "jobs");
 
-    public static JsonTypeInfo<Job> TypeInfo { get; } = KindJson.TypeInfo<Job>(new JobJson());
+    public static JsonTypeInfo<Job> TypeInfo => field ??= KindJson.TypeInfo<Job>(new JobJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
@@ -196,7 +196,7 @@ public sealed record JobTemplate
 /// <summary>The typed view of a Job template.</summary>
 internal sealed record JobTemplateBody
 {
-    public static JsonTypeInfo<JobTemplateBody> TypeInfo { get; } = KindJson.TypeInfo<JobTemplateBody>(new JobJson());
+    public static JsonTypeInfo<JobTemplateBody> TypeInfo => field ??= KindJson.TypeInfo<JobTemplateBody>(new JobJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -10,7 +10,7 @@ public sealed record Lease : IResource<Lease>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("coordination.k8s.io", "v1", "leases");
 
-    public static JsonTypeInfo<Lease> TypeInfo { get; } = KindJson.TypeInfo<Lease>(new LeaseJson());
+    public static JsonTypeInfo<Lease> TypeInfo => field ??= KindJson.TypeInfo<Lease>(new LeaseJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

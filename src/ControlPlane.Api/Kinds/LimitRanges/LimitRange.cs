@@ -11,7 +11,7 @@ public sealed record LimitRange : IResource<LimitRange>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "limitranges");
 
-    public static JsonTypeInfo<LimitRange> TypeInfo { get; } = KindJson.TypeInfo<LimitRange>(new LimitRangeJson());
+    public static JsonTypeInfo<LimitRange> TypeInfo => field ??= KindJson.TypeInfo<LimitRange>(new LimitRangeJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -14,7 +14,7 @@ public sealed record Namespace : IResource<Namespace>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "namespaces");
 
-    public static JsonTypeInfo<Namespace> TypeInfo { get; } = KindJson.TypeInfo<Namespace>(new NamespaceJson());
+    public static JsonTypeInfo<Namespace> TypeInfo => field ??= KindJson.TypeInfo<Namespace>(new NamespaceJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

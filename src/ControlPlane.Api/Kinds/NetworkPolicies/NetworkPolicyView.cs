@@ -16,8 +16,8 @@ public sealed record NetworkPolicyView : IResource<NetworkPolicyView>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("networking.k8s.io", "v1", "networkpolicies");
 
-    public static JsonTypeInfo<NetworkPolicyView> TypeInfo { get; } =
-        KindJson.TypeInfo<NetworkPolicyView>(new NetworkPolicyJson());
+    public static JsonTypeInfo<NetworkPolicyView> TypeInfo =>
+        field ??= KindJson.TypeInfo<NetworkPolicyView>(new NetworkPolicyJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

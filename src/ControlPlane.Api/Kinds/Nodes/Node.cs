@@ -11,7 +11,7 @@ public sealed record Node : IResource<Node>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "nodes");
 
-    public static JsonTypeInfo<Node> TypeInfo { get; } = KindJson.TypeInfo<Node>(new NodeJson());
+    public static JsonTypeInfo<Node> TypeInfo => field ??= KindJson.TypeInfo<Node>(new NodeJson());
 
     /// <summary>The label that is "true" on a node that only simulates its pods.</summary>
     public const string SimulatedLabel = "controlplane.dev/simulated";

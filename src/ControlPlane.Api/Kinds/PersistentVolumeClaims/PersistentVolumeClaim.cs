@@ -23,8 +23,8 @@ public sealed record PersistentVolumeClaim : IResource<PersistentVolumeClaim>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "persistentvolumeclaims");
 
-    public static JsonTypeInfo<PersistentVolumeClaim> TypeInfo { get; } =
-        KindJson.TypeInfo<PersistentVolumeClaim>(new PersistentVolumeClaimJson());
+    public static JsonTypeInfo<PersistentVolumeClaim> TypeInfo =>
+        field ??= KindJson.TypeInfo<PersistentVolumeClaim>(new PersistentVolumeClaimJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

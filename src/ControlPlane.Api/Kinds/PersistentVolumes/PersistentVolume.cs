@@ -41,8 +41,8 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "persistentvolumes");
 
-    public static JsonTypeInfo<PersistentVolume> TypeInfo { get; } =
-        KindJson.TypeInfo<PersistentVolume>(new PersistentVolumeJson());
+    public static JsonTypeInfo<PersistentVolume> TypeInfo =>
+        field ??= KindJson.TypeInfo<PersistentVolume>(new PersistentVolumeJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

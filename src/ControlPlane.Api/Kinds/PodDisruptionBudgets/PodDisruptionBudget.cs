@@ -11,8 +11,8 @@ public sealed record PodDisruptionBudget : IResource<PodDisruptionBudget>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("policy", "v1", "poddisruptionbudgets");
 
-    public static JsonTypeInfo<PodDisruptionBudget> TypeInfo { get; } =
-        KindJson.TypeInfo<PodDisruptionBudget>(new PodDisruptionBudgetJson());
+    public static JsonTypeInfo<PodDisruptionBudget> TypeInfo =>
+        field ??= KindJson.TypeInfo<PodDisruptionBudget>(new PodDisruptionBudgetJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -10,8 +10,8 @@ public sealed record CompositePodGroup : IResource<CompositePodGroup>
     public static ResourceDescriptor Resource { get; } =
         ResourceFacts.Of("scheduling.k8s.io", "v1beta1", "compositepodgroups");
 
-    public static JsonTypeInfo<CompositePodGroup> TypeInfo { get; } =
-        KindJson.TypeInfo<CompositePodGroup>(new PodGroupJson());
+    public static JsonTypeInfo<CompositePodGroup> TypeInfo =>
+        field ??= KindJson.TypeInfo<CompositePodGroup>(new PodGroupJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -12,7 +12,7 @@ public sealed record PodGroup : IResource<PodGroup>
     public static ResourceDescriptor Resource { get; } =
         ResourceFacts.Of("scheduling.k8s.io", "v1beta1", "podgroups");
 
-    public static JsonTypeInfo<PodGroup> TypeInfo { get; } = KindJson.TypeInfo<PodGroup>(new PodGroupJson());
+    public static JsonTypeInfo<PodGroup> TypeInfo => field ??= KindJson.TypeInfo<PodGroup>(new PodGroupJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

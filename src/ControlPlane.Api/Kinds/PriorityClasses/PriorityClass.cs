@@ -10,8 +10,8 @@ public sealed record PriorityClass : IResource<PriorityClass>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("scheduling.k8s.io", "v1", "priorityclasses");
 
-    public static JsonTypeInfo<PriorityClass> TypeInfo { get; } =
-        KindJson.TypeInfo<PriorityClass>(new PriorityClassJson());
+    public static JsonTypeInfo<PriorityClass> TypeInfo =>
+        field ??= KindJson.TypeInfo<PriorityClass>(new PriorityClassJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

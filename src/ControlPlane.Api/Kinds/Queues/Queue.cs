@@ -21,7 +21,7 @@ public sealed record Queue : IResource<Queue>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "queues");
 
-    public static JsonTypeInfo<Queue> TypeInfo { get; } = KindJson.TypeInfo<Queue>(new QueueJson());
+    public static JsonTypeInfo<Queue> TypeInfo => field ??= KindJson.TypeInfo<Queue>(new QueueJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

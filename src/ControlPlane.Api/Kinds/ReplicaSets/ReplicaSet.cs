@@ -12,7 +12,7 @@ public sealed record ReplicaSet : IResource<ReplicaSet>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "replicasets");
 
-    public static JsonTypeInfo<ReplicaSet> TypeInfo { get; } = KindJson.TypeInfo<ReplicaSet>(new ReplicaSetJson());
+    public static JsonTypeInfo<ReplicaSet> TypeInfo => field ??= KindJson.TypeInfo<ReplicaSet>(new ReplicaSetJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

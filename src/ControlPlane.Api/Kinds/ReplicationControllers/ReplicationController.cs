@@ -14,8 +14,8 @@ public sealed record ReplicationController : IResource<ReplicationController>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "replicationcontrollers");
 
-    public static JsonTypeInfo<ReplicationController> TypeInfo { get; } =
-        KindJson.TypeInfo<ReplicationController>(new ReplicationControllerJson());
+    public static JsonTypeInfo<ReplicationController> TypeInfo =>
+        field ??= KindJson.TypeInfo<ReplicationController>(new ReplicationControllerJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,8 +11,8 @@ public sealed record ResourceQuota : IResource<ResourceQuota>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "resourcequotas");
 
-    public static JsonTypeInfo<ResourceQuota> TypeInfo { get; } =
-        KindJson.TypeInfo<ResourceQuota>(new ResourceQuotaJson());
+    public static JsonTypeInfo<ResourceQuota> TypeInfo =>
+        field ??= KindJson.TypeInfo<ResourceQuota>(new ResourceQuotaJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,7 +11,7 @@ public sealed record ClusterRole : IResource<ClusterRole>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of(RoleRules.Group, "v1", "clusterroles");
 
-    public static JsonTypeInfo<ClusterRole> TypeInfo { get; } = KindJson.TypeInfo<ClusterRole>(new ClusterRoleJson());
+    public static JsonTypeInfo<ClusterRole> TypeInfo => field ??= KindJson.TypeInfo<ClusterRole>(new ClusterRoleJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -10,7 +10,7 @@ public sealed record Secret : IResource<Secret>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "secrets");
 
-    public static JsonTypeInfo<Secret> TypeInfo { get; } = KindJson.TypeInfo<Secret>(new SecretJson());
+    public static JsonTypeInfo<Secret> TypeInfo => field ??= KindJson.TypeInfo<Secret>(new SecretJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

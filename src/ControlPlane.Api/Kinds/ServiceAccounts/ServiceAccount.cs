@@ -11,8 +11,8 @@ public sealed record ServiceAccount : IResource<ServiceAccount>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "serviceaccounts");
 
-    public static JsonTypeInfo<ServiceAccount> TypeInfo { get; } =
-        KindJson.TypeInfo<ServiceAccount>(new ServiceAccountJson());
+    public static JsonTypeInfo<ServiceAccount> TypeInfo =>
+        field ??= KindJson.TypeInfo<ServiceAccount>(new ServiceAccountJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,8 +11,8 @@ public sealed record EndpointSlice : IResource<EndpointSlice>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("discovery.k8s.io", "v1", "endpointslices");
 
-    public static JsonTypeInfo<EndpointSlice> TypeInfo { get; } =
-        KindJson.TypeInfo<EndpointSlice>(new EndpointSliceJson());
+    public static JsonTypeInfo<EndpointSlice> TypeInfo =>
+        field ??= KindJson.TypeInfo<EndpointSlice>(new EndpointSliceJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

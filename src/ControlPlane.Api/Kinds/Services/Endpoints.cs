@@ -11,7 +11,7 @@ public sealed record Endpoints : IResource<Endpoints>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "endpoints");
 
-    public static JsonTypeInfo<Endpoints> TypeInfo { get; } = KindJson.TypeInfo<Endpoints>(new EndpointsJson());
+    public static JsonTypeInfo<Endpoints> TypeInfo => field ??= KindJson.TypeInfo<Endpoints>(new EndpointsJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,7 +11,7 @@ public sealed record Service : IResource<Service>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "services");
 
-    public static JsonTypeInfo<Service> TypeInfo { get; } = KindJson.TypeInfo<Service>(new ServiceJson());
+    public static JsonTypeInfo<Service> TypeInfo => field ??= KindJson.TypeInfo<Service>(new ServiceJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

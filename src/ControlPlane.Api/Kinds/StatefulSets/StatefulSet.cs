@@ -13,8 +13,7 @@ public sealed record StatefulSet : IResource<StatefulSet>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "statefulsets");
 
-    public static JsonTypeInfo<StatefulSet> TypeInfo { get; } =
-        KindJson.TypeInfo<StatefulSet>(new StatefulSetJson());
+    public static JsonTypeInfo<StatefulSet> TypeInfo => field ??= KindJson.TypeInfo<StatefulSet>(new StatefulSetJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -19,8 +19,8 @@ public sealed record StorageClass : IResource<StorageClass>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("storage.k8s.io", "v1", "storageclasses");
 
-    public static JsonTypeInfo<StorageClass> TypeInfo { get; } =
-        KindJson.TypeInfo<StorageClass>(new StorageClassJson());
+    public static JsonTypeInfo<StorageClass> TypeInfo =>
+        field ??= KindJson.TypeInfo<StorageClass>(new StorageClassJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

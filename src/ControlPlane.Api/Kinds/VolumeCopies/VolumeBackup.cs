@@ -11,8 +11,8 @@ internal sealed record VolumeBackup : IResource<VolumeBackup>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "volumebackups");
 
-    public static JsonTypeInfo<VolumeBackup> TypeInfo { get; } =
-        KindJson.TypeInfo<VolumeBackup>(new VolumeCopyJson());
+    public static JsonTypeInfo<VolumeBackup> TypeInfo =>
+        field ??= KindJson.TypeInfo<VolumeBackup>(new VolumeCopyJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,8 +11,7 @@ internal sealed record VolumeMove : IResource<VolumeMove>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "volumemoves");
 
-    public static JsonTypeInfo<VolumeMove> TypeInfo { get; } =
-        KindJson.TypeInfo<VolumeMove>(new VolumeCopyJson());
+    public static JsonTypeInfo<VolumeMove> TypeInfo => field ??= KindJson.TypeInfo<VolumeMove>(new VolumeCopyJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

@@ -11,8 +11,8 @@ internal sealed record VolumeRestore : IResource<VolumeRestore>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "volumerestores");
 
-    public static JsonTypeInfo<VolumeRestore> TypeInfo { get; } =
-        KindJson.TypeInfo<VolumeRestore>(new VolumeCopyJson());
+    public static JsonTypeInfo<VolumeRestore> TypeInfo =>
+        field ??= KindJson.TypeInfo<VolumeRestore>(new VolumeCopyJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

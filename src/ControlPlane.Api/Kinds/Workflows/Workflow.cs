@@ -25,7 +25,7 @@ public sealed record Workflow : IResource<Workflow>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "workflows");
 
-    public static JsonTypeInfo<Workflow> TypeInfo { get; } = KindJson.TypeInfo<Workflow>(new WorkflowJson());
+    public static JsonTypeInfo<Workflow> TypeInfo => field ??= KindJson.TypeInfo<Workflow>(new WorkflowJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

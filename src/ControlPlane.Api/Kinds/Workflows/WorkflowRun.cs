@@ -17,7 +17,7 @@ public sealed record WorkflowRun : IResource<WorkflowRun>
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "workflowruns");
 
-    public static JsonTypeInfo<WorkflowRun> TypeInfo { get; } = KindJson.TypeInfo<WorkflowRun>(new WorkflowJson());
+    public static JsonTypeInfo<WorkflowRun> TypeInfo => field ??= KindJson.TypeInfo<WorkflowRun>(new WorkflowJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 

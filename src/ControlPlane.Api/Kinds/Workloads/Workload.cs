@@ -14,7 +14,7 @@ public sealed record Workload : IResource<Workload>
     public static ResourceDescriptor Resource { get; } =
         ResourceFacts.Of("scheduling.k8s.io", "v1beta1", "workloads");
 
-    public static JsonTypeInfo<Workload> TypeInfo { get; } = KindJson.TypeInfo<Workload>(new WorkloadJson());
+    public static JsonTypeInfo<Workload> TypeInfo => field ??= KindJson.TypeInfo<Workload>(new WorkloadJson());
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 }
