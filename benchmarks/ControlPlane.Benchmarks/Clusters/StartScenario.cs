@@ -6,7 +6,8 @@ namespace ControlPlane.Benchmarks.Clusters;
 
 /// <summary>
 /// Starts <c>controlplane dev</c> several times with fresh data. Prints the median time and CPU time of a start,
-/// the CPU time of a command, and the idle memory. <c>--against BINARY</c> measures another binary in turns.
+/// the CPU time of a command beside that of the kubectl on the PATH, and the idle memory. <c>--against BINARY</c>
+/// measures another binary in turns.
 /// </summary>
 /// <remarks>
 /// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- start [--runs 5] [--idle-seconds 20]</c>
@@ -39,7 +40,7 @@ internal static class StartScenario
             var medians = row.GroupBy(sample => sample.Binary, sample => sample.Value).Select(Median).ToList();
             var comparison = medians is [var own, var other]
                 ? $"  against {other,8:0.000}  ratio {own / other:0.00}" : "";
-            Console.WriteLine($"{row.Key,-34}{medians[0],8:0.000}{comparison}");
+            Console.WriteLine($"{row.Key,-36}{medians[0],8:0.000}{comparison}");
         }
 
         return 0;
@@ -82,19 +83,25 @@ internal static class StartScenario
         connection.Dispose();
         await server.WaitForLineAsync("Ready", TimeSpan.FromMinutes(1));
         record($"{name}, CPU s until ready", server.ProcessorTime().TotalSeconds);
-        record("get nodes, CPU s", await CommandCpuSecondsAsync(binary, scratch));
+        record("controlplane get namespaces, CPU s", await CommandCpuSecondsAsync(binary, scratch));
+        record("kubectl get namespaces, CPU s", await CommandCpuSecondsAsync("kubectl", scratch));
         if (idle == TimeSpan.Zero) return;
         await Task.Delay(idle, CancellationToken.None);
         record("idle, resident MiB", server.ResidentBytes() / 1048576.0);
     }
 
-    // .NET cannot read the CPU time of a process that has exited.
-    private static async Task<double> CommandCpuSecondsAsync(string binary, Scratch scratch)
+    // The first run fills kubectl's discovery cache, which its users have. .NET cannot read the CPU time of a process
+    // that has exited, so the shell reports it.
+    private static async Task<double> CommandCpuSecondsAsync(string client, Scratch scratch)
     {
-        var timed = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null,
-            ["-c", "LC_ALL=C TIMEFORMAT='%U %S'; time \"$0\" get nodes --kubeconfig data/kubeconfig 2>&1", binary]);
+        const string Script = """
+            get() { HOME=$PWD "$0" get namespaces --kubeconfig data/kubeconfig 2>&1; }
+            LC_ALL=C TIMEFORMAT='%U %S'
+            get && time get
+            """;
+        var timed = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null, ["-c", Script, client]);
         return timed.ExitCode == 0 ? timed.Error.Split(' ').Sum(double.Parse)
-            : throw new InvalidOperationException($"get nodes failed: {timed}");
+            : throw new InvalidOperationException($"{client} get namespaces failed: {timed}");
     }
 
     private static double Median(IEnumerable<double> values) => values.Order().ElementAt(values.Count() / 2);
