@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Acme;
-using ControlPlane.Controllers.Apps;
 using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Events;
@@ -46,7 +45,6 @@ internal static class BuiltInControllers
             new DefinitionDeletion(context, "definition-controller"),
             new AttachController(context, options.Workers),
             new AttributesClassProtection(context),
-            new ReleaseController(context),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new DisruptionBudgetController(context, custom, options.Workers),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),

@@ -9,16 +9,16 @@ using ControlPlane.Commands;
 using ControlPlane.Commands.Access;
 using ControlPlane.Commands.Backups;
 using ControlPlane.Commands.Daemons;
+using ControlPlane.Commands.Deploy;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Commands.Objects;
+using ControlPlane.Commands.Registry;
 using ControlPlane.Commands.Scheduling;
-using ControlPlane.Deploy;
 using ControlPlane.Doctor;
 using ControlPlane.Platform;
 using ControlPlane.Plugins;
 using ControlPlane.Setup;
-using ControlPlane.Tooling.Messages;
 using ControlPlane.TraceReplay;
 
 namespace ControlPlane;
@@ -98,7 +98,7 @@ internal static class CommandTree
         {
             return ExitCode.Interrupted;
         }
-        catch (UsageException wrong)
+        catch (InputException wrong)
         {
             terminal.Error.WriteLine($"error: {wrong.Message}");
             return ExitCode.UsageError;
@@ -108,7 +108,7 @@ internal static class CommandTree
             terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
             return ExitCode.Failed;
         }
-        catch (Exception failure) when (failure is CommandException or KubeConfigException or TraceException
+        catch (Exception failure) when (failure is UserException or KubeConfigException or TraceException
             or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException
             or CriticalTaskException)
         {

@@ -1,7 +1,7 @@
 using ControlPlane;
+using ControlPlane.Apps.Git;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
-using ControlPlane.Deploy.Git;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
 

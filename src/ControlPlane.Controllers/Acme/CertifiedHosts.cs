@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Controllers.Apps;
 
 namespace ControlPlane.Controllers.Acme;
 
@@ -20,7 +20,7 @@ public static class CertifiedHosts
             .ToLookup(one => one.Uid, one => one.Name);
         foreach (var ingress in world.All<IngressView>())
         {
-            if (ingress.Metadata.Labels?.ContainsKey(ReleaseLock.AppLabel) != true) continue;
+            if (ingress.Metadata.Labels?.ContainsKey(AppLabels.App) != true) continue;
             var wanted = hosts.Contains(ingress.Metadata.Uid) ? string.Join(',', hosts[ingress.Metadata.Uid]) : null;
             if (wanted == ingress.Metadata.Annotations?.GetValueOrDefault(Annotation)) continue;
             var patch = new JsonObject();

@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 using Org.BouncyCastle.Math.EC.Rfc7748;
 
 namespace ControlPlane.Server.Backups;
@@ -50,9 +50,9 @@ internal static class AgeKeys
     /// <summary>Returns the private keys in the file that a flag names.</summary>
     public static List<byte[]> ReadFile(string flag, string path)
     {
-        if (!File.Exists(path)) throw new UsageException($"{flag}: no such file; specify the private key's file");
+        if (!File.Exists(path)) throw new InputException($"{flag}: no such file; specify the private key's file");
         var keys = ParsePrivateLines(File.ReadLines(path));
-        return keys.Count > 0 ? keys : throw new UsageException(
+        return keys.Count > 0 ? keys : throw new InputException(
             $"{flag}: {path} has no valid AGE-SECRET-KEY-1… line; specify the file from `backup keygen`");
     }
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -13,7 +13,7 @@ internal sealed class BackupConfiguration(
     public bool HasFlags => clusterFlags is not null || volumeFlags is not null;
 
     /// <summary>Returns null if the cluster is not backed up.</summary>
-    /// <exception cref="UsageException">The Secret was edited, and is invalid.</exception>
+    /// <exception cref="InputException">The Secret was edited, and is invalid.</exception>
     public BackupSettings? ClusterOf(BackupSetup setup)
     {
         if (setup.IsEnabled) return setup.ToSettings().Cluster with { VolumeKeys = volumeFlags?.Keys ?? [] };
@@ -21,7 +21,7 @@ internal sealed class BackupConfiguration(
     }
 
     /// <summary>Returns null if volumes cannot be backed up. Keys from either source decrypt.</summary>
-    /// <exception cref="UsageException">The Secret was edited, and is invalid.</exception>
+    /// <exception cref="InputException">The Secret was edited, and is invalid.</exception>
     public VolumeBackupSettings? VolumesOf(BackupSetup setup)
     {
         var settings = setup.IsEnabled ? setup.ToSettings().Volumes : volumeFlags;

@@ -1,4 +1,4 @@
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -10,7 +10,7 @@ internal sealed class BackupLocation
 
     /// <param name="text">A directory, or <c>s3://BUCKET/PREFIX</c>.</param>
     /// <param name="variables">Returns the <c>AWS_*</c> variables. Defaults to the environment.</param>
-    /// <exception cref="UsageException">The location is invalid, or a variable is missing or invalid.</exception>
+    /// <exception cref="InputException">The location is invalid, or a variable is missing or invalid.</exception>
     public BackupLocation(string text, Func<string, string?>? variables = null)
     {
         _s3 = S3Location.Parse(text, variables ?? Environment.GetEnvironmentVariable);

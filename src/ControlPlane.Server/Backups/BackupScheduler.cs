@@ -8,7 +8,6 @@ using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Backups;
@@ -80,7 +79,7 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
             if (_settings is not null) await PrepareAsync(_settings, setup, stop);
             else if (stored is not null) await ReportNoSettingsAsync(setup, stop);
         }
-        catch (UsageException invalid)
+        catch (InputException invalid)
         {
             SetOutcome($"the Secret {BackupSetup.Key.Name} is invalid: {invalid.Message}", setup.Version);
         }

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Schedules;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -18,24 +18,24 @@ internal sealed record BackupSettings(
     public IReadOnlyList<byte[]> VolumeKeys { get; init; } = [];
 
     /// <param name="flagPrefix">What precedes "recipient" and "schedule" in the flags that errors name.</param>
-    /// <exception cref="UsageException">A flag is missing or invalid.</exception>
+    /// <exception cref="InputException">A flag is missing or invalid.</exception>
     public static BackupSettings Of(BackupLocation? location, string? recipients, string schedule,
         Retention retention, string flagPrefix = "--backup-")
     {
         if (location is null || recipients is null)
         {
-            throw new UsageException("backups require --backup-to and --backup-recipient; "
+            throw new InputException("backups require --backup-to and --backup-recipient; "
                 + "`controlplane backup keygen FILE` creates a key");
         }
 
         // The value is not echoed, in case it is the private key.
         var keys = recipients.Split(',', StringSplitOptions.TrimEntries).Select((text, index) =>
-            AgeKeys.ParsePublic(text) ?? throw new UsageException($"{flagPrefix}recipient: entry {index + 1} is not a "
+            AgeKeys.ParsePublic(text) ?? throw new InputException($"{flagPrefix}recipient: entry {index + 1} is not a "
                 + "public key, or has a typo; use the age1… that `controlplane backup keygen` prints"));
         if (!CronSchedule.TryParse(schedule, out var cron, out var error)
             || cron.Next(TimeProvider.System.GetUtcNow(), TimeZoneInfo.Utc) is null)
         {
-            throw new UsageException($"{flagPrefix}schedule: \"{schedule}\": {error ?? "it is never due"}; "
+            throw new InputException($"{flagPrefix}schedule: \"{schedule}\": {error ?? "it is never due"}; "
                 + "use a cron expression such as \"0 3 * * *\" or \"@every 1h\"");
         }
 
@@ -43,11 +43,11 @@ internal sealed record BackupSettings(
     }
 
     /// <summary>Keeps the private keys of these backups away from the servers.</summary>
-    /// <exception cref="UsageException">One of the keys is that of a recipient.</exception>
+    /// <exception cref="InputException">One of the keys is that of a recipient.</exception>
     public void RejectOwnKeys(string flag, IEnumerable<byte[]> volumeKeys)
     {
         if (!volumeKeys.Select(AgeKeys.PublicOf).Any(key => Recipients.Any(own => own.SequenceEqual(key)))) return;
-        throw new UsageException($"{flag}: a key of volume backups also opens the cluster's backups, so it must not "
+        throw new InputException($"{flag}: a key of volume backups also opens the cluster's backups, so it must not "
             + "be on a server; `controlplane backup keygen FILE` creates another key");
     }
 

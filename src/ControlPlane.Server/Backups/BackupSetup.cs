@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -52,17 +52,17 @@ internal sealed class BackupSetup
 
     public List<byte[]> ReadVolumeKeys() => AgeKeys.ParsePrivateLines(this[VolumeKeys]?.Split('\n') ?? []);
 
-    /// <exception cref="UsageException">A value is missing or invalid. The message names its flag.</exception>
+    /// <exception cref="InputException">A value is missing or invalid. The message names its flag.</exception>
     public (BackupSettings Cluster, VolumeBackupSettings Volumes) ToSettings()
     {
         var location = new BackupLocation(this[Location] ?? "", name => this[name]);
         var recipients = this[Recipients]
-            ?? throw new UsageException("--recipient is required; `controlplane backup keygen FILE` prints one");
+            ?? throw new InputException("--recipient is required; `controlplane backup keygen FILE` prints one");
         var cluster = BackupSettings.Of(location, recipients, this[Schedule] ?? BackupSettings.DefaultSchedule,
             RetentionOf(ClusterRetention) ?? Retention.OfClusters, flagPrefix: "--");
         if (ReadVolumeKeys() is not [_, ..] keys)
         {
-            throw new UsageException("the key of volume backups is missing; run `controlplane backup setup` again");
+            throw new InputException("the key of volume backups is missing; run `controlplane backup setup` again");
         }
 
         cluster.RejectOwnKeys("--volume-key-file", keys);
@@ -83,7 +83,7 @@ internal sealed class BackupSetup
     private Retention? RetentionOf(string name)
     {
         if (this[name] is not { } text) return null;
-        return int.TryParse(text, out var count) && count > 0 ? new(count) : throw new UsageException(
+        return int.TryParse(text, out var count) && count > 0 ? new(count) : throw new InputException(
             $"--{name}: \"{Excerpt.Of(text, 20)}\" is not a positive number; use one, or \"default\"");
     }
 }

@@ -1,4 +1,4 @@
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -15,24 +15,24 @@ internal sealed record S3Location(
     ];
 
     /// <summary>Returns null for a local path.</summary>
-    /// <exception cref="UsageException">The location is invalid, or a variable is missing or invalid.</exception>
+    /// <exception cref="InputException">The location is invalid, or a variable is missing or invalid.</exception>
     public static S3Location? Parse(string location, Func<string, string?> environment)
     {
         if (location.Length > 0 && !location.Contains(":/")) return null;
         if (location.Split('/', 4) is not ["s3:", "", { Length: > 0 } bucket, .. var rest])
         {
-            throw new UsageException($"\"{location}\" is neither a directory nor s3://BUCKET/PREFIX");
+            throw new InputException($"\"{location}\" is neither a directory nor s3://BUCKET/PREFIX");
         }
 
         string? Optional(string name) => environment(name) is { Length: > 0 } value ? value : null;
         string Required(string name) =>
-            Optional(name) ?? throw new UsageException($"{location} requires the environment variable {name}");
+            Optional(name) ?? throw new InputException($"{location} requires the environment variable {name}");
         var region = Optional("AWS_REGION") ?? Optional("AWS_DEFAULT_REGION") ?? "us-east-1";
         var endpoint =
             Optional("AWS_ENDPOINT_URL_S3") ?? Optional("AWS_ENDPOINT_URL") ?? $"https://s3.{region}.amazonaws.com";
         if (!Uri.TryCreate(endpoint, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
         {
-            throw new UsageException($"AWS_ENDPOINT_URL: \"{endpoint}\" is not a URL such as https://s3.example.com");
+            throw new InputException($"AWS_ENDPOINT_URL: \"{endpoint}\" is not a URL such as https://s3.example.com");
         }
 
         return new(bucket, $"{rest.FirstOrDefault()?.Trim('/')}/".TrimStart('/'), url, region,

@@ -1,4 +1,4 @@
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Backups;
 
@@ -14,14 +14,14 @@ internal sealed record VolumeBackupSettings(BackupLocation Location, IReadOnlyLi
     /// <summary>The operator's key opens a file too, even if no cluster backup has the volumes' key yet.</summary>
     public IReadOnlyList<byte[]> Recipients => [AgeKeys.PublicOf(Keys[0]), .. ClusterRecipients];
 
-    /// <exception cref="UsageException">A flag is missing or invalid.</exception>
+    /// <exception cref="InputException">A flag is missing or invalid.</exception>
     public static VolumeBackupSettings? Of(
         string? location, string? keyFile, Retention retention, BackupSettings? cluster)
     {
         if (location is null && keyFile is null) return null;
         if (location is null || keyFile is null)
         {
-            throw new UsageException(
+            throw new InputException(
                 $"--volume-backup-to and {KeyFlag} need each other; `controlplane backup keygen FILE` creates a key");
         }
 

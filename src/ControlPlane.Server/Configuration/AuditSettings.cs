@@ -1,7 +1,7 @@
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 
@@ -28,13 +28,13 @@ internal static class AuditSettings
     public static IReadOnlyList<Setting> Rows => Table.Rows;
 
     /// <summary>Opens the audit log, which stays open until the process exits. Returns null if it is off.</summary>
-    /// <exception cref="CommandException">The policy is invalid, or the file is not writable.</exception>
+    /// <exception cref="UserException">The policy is invalid, or the file is not writable.</exception>
     public static AuditLog? Open(Settings given, ConsoleLog log)
     {
         if (given[LogPath] is not { Length: > 0 } path)
         {
             return Rows.FirstOrDefault(row => given[row] is not null) is { } other
-                ? throw new UsageException($"{other.Flag} has no effect without a file in {LogPath.Flag}") : null;
+                ? throw new InputException($"{other.Flag} has no effect without a file in {LogPath.Flag}") : null;
         }
 
         var policy = given[PolicyFile] is { } policyPath ? ReadPolicy(policyPath) : AuditPolicy.Default;
@@ -53,7 +53,7 @@ internal static class AuditSettings
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"{LogPath.Flag} {path}: {error.Message} Choose a writable file, or -.");
+            throw new UserException($"{LogPath.Flag} {path}: {error.Message} Choose a writable file, or -.");
         }
     }
 
@@ -66,7 +66,7 @@ internal static class AuditSettings
         catch (Exception error) when (error is FormatException or ManifestException or IOException
             or UnauthorizedAccessException or ArgumentException)
         {
-            throw new CommandException($"{PolicyFile.Flag} {path}: {error.Message}");
+            throw new UserException($"{PolicyFile.Flag} {path}: {error.Message}");
         }
     }
 }

@@ -1,5 +1,5 @@
 using ControlPlane.Etcd.Client;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 
@@ -29,7 +29,7 @@ internal sealed record EtcdSettings(
     public EtcdLogin? Login { get; init; }
 
     /// <summary>Returns null if the server uses the embedded store.</summary>
-    /// <exception cref="UsageException">A flag is invalid, or applies only to the embedded store.</exception>
+    /// <exception cref="InputException">A flag is invalid, or applies only to the embedded store.</exception>
     public static EtcdSettings? Read(Settings given)
     {
         var etcd = Of(given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix], given[ServerFlags.EtcdCaFile],
@@ -37,7 +37,7 @@ internal sealed record EtcdSettings(
         if (etcd is not null && EmbeddedStoreOnly.FirstOrDefault(row => given.Has(row.Setting))
             is ({ } setting, var remedy))
         {
-            throw new UsageException($"{setting.Flag} has no effect with --etcd-servers; {remedy}");
+            throw new InputException($"{setting.Flag} has no effect with --etcd-servers; {remedy}");
         }
 
         return WithLogin(etcd, given[ServerFlags.EtcdUser], given[ServerFlags.EtcdPasswordFile]);
@@ -48,36 +48,36 @@ internal sealed record EtcdSettings(
         if ((user ?? passwordFile) is null) return etcd;
         if (etcd is null || string.IsNullOrEmpty(user) || string.IsNullOrEmpty(passwordFile))
         {
-            throw new UsageException("--etcd-user and --etcd-password-file require each other and --etcd-servers");
+            throw new InputException("--etcd-user and --etcd-password-file require each other and --etcd-servers");
         }
 
         try
         {
             return File.ReadLines(passwordFile).FirstOrDefault() is { Length: > 0 } password
                 ? etcd with { Login = new(user, password) }
-                : throw new UsageException($"--etcd-password-file: put the password on line 1 of {passwordFile}");
+                : throw new InputException($"--etcd-password-file: put the password on line 1 of {passwordFile}");
         }
         catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"--etcd-password-file: {unreadable.Message} Specify a readable file.");
+            throw new InputException($"--etcd-password-file: {unreadable.Message} Specify a readable file.");
         }
     }
 
     /// <returns>Null if <paramref name="servers"/> is null.</returns>
-    /// <exception cref="UsageException">A flag is invalid. The message names it.</exception>
+    /// <exception cref="InputException">A flag is invalid. The message names it.</exception>
     private static EtcdSettings? Of(string? servers, string? prefix, string? caFile, string? certFile, string? keyFile)
     {
         if (servers is null)
         {
             if (prefix is not null)
             {
-                throw new UsageException(
+                throw new InputException(
                     "--etcd-prefix applies to an external etcd: specify it with --etcd-servers");
             }
 
             if ((caFile ?? certFile ?? keyFile) is not null)
             {
-                throw new UsageException("--etcd-cafile, --etcd-certfile and --etcd-keyfile apply to an external "
+                throw new InputException("--etcd-cafile, --etcd-certfile and --etcd-keyfile apply to an external "
                     + "etcd: specify it with --etcd-servers");
             }
 
@@ -88,30 +88,30 @@ internal sealed record EtcdSettings(
             .Select(ToUrl).ToList();
         if (urls.Count == 0)
         {
-            throw new UsageException(
+            throw new InputException(
                 "--etcd-servers is empty; specify URLs such as http://10.0.0.1:2379, separated by commas");
         }
 
         if (urls.Select(url => url.Scheme).Distinct().Count() > 1)
         {
-            throw new UsageException(
+            throw new InputException(
                 "--etcd-servers mixes http and https; all URLs must use the same scheme");
         }
 
         if (urls[0].Scheme == Uri.UriSchemeHttp && (caFile ?? certFile ?? keyFile) is not null)
         {
-            throw new UsageException(
+            throw new InputException(
                 "--etcd-cafile, --etcd-certfile and --etcd-keyfile require https URLs in --etcd-servers");
         }
 
         if (certFile is null != keyFile is null)
         {
-            throw new UsageException("--etcd-certfile and --etcd-keyfile must be specified together");
+            throw new InputException("--etcd-certfile and --etcd-keyfile must be specified together");
         }
 
         if (prefix is { Length: 0 })
         {
-            throw new UsageException("--etcd-prefix is empty; specify a prefix such as /controlplane/");
+            throw new InputException("--etcd-prefix is empty; specify a prefix such as /controlplane/");
         }
 
         return new EtcdSettings(urls, caFile, certFile, keyFile);
@@ -125,6 +125,6 @@ internal sealed record EtcdSettings(
             return url;
         }
 
-        throw new UsageException($"--etcd-servers: \"{text}\" is not a URL like http://10.0.0.1:2379");
+        throw new InputException($"--etcd-servers: \"{text}\" is not a URL like http://10.0.0.1:2379");
     }
 }

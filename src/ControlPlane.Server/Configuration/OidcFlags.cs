@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Oidc;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 
@@ -45,7 +45,7 @@ internal sealed class OidcFlags(SettingTable table)
         "oidc-scopes", "SCOPE,…", "Scopes that the dashboard requests besides openid.", byDefault: "email,profile");
 
     /// <summary>Returns null if no OIDC setting is given.</summary>
-    /// <exception cref="UsageException">A setting is missing or invalid.</exception>
+    /// <exception cref="InputException">A setting is missing or invalid.</exception>
     public OidcOptions? Read(Settings given)
     {
         if (!table.Rows.Any(row => row.Name.StartsWith("oidc-", StringComparison.Ordinal) && given[row] is not null))
@@ -57,13 +57,13 @@ internal sealed class OidcFlags(SettingTable table)
         if (!Uri.TryCreate(issuer, UriKind.Absolute, out var url)
             || url is not { Scheme: "https", Query: "", Fragment: "", UserInfo: "" })
         {
-            throw new UsageException($"{_issuer.Flag}: \"{issuer}\" is not an https:// URL without a query");
+            throw new InputException($"{_issuer.Flag}: \"{issuer}\" is not an https:// URL without a query");
         }
 
         var algorithms = Split(given.Get(_algorithms));
         if (algorithms.DefaultIfEmpty("").Except(Algorithms).FirstOrDefault() is { } unknown)
         {
-            throw new UsageException(
+            throw new InputException(
                 $"{_algorithms.Flag}: \"{unknown}\" is not one of {string.Join(", ", Algorithms)}");
         }
 
@@ -79,7 +79,7 @@ internal sealed class OidcFlags(SettingTable table)
             Scopes = Split(given.Get(_scopes)),
             RequiredClaims = [.. Split(given[_required] ?? "").Select(pair =>
                 pair.Split('=', 2) is [{ Length: > 0 } claim, var value] ? (claim, value)
-                    : throw new UsageException($"{_required.Flag}: \"{pair}\" is not CLAIM=VALUE"))],
+                    : throw new InputException($"{_required.Flag}: \"{pair}\" is not CLAIM=VALUE"))],
         };
     }
 
@@ -103,7 +103,7 @@ internal sealed class OidcFlags(SettingTable table)
         catch (Exception unusable)
             when (unusable is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new UsageException($"{setting.Flag} {given[setting]}: {unusable.Message}");
+            throw new InputException($"{setting.Flag} {given[setting]}: {unusable.Message}");
         }
     }
 }

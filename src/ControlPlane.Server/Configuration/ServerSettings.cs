@@ -3,10 +3,10 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Oidc;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Configuration;
 
@@ -16,8 +16,8 @@ namespace ControlPlane.Server.Configuration;
 /// </summary>
 internal sealed class ServerSettings : Settings
 {
-    /// <exception cref="UsageException">A setting is missing or invalid, or two conflict.</exception>
-    /// <exception cref="CommandException">A server with peers has no copy of the cluster's identity.</exception>
+    /// <exception cref="InputException">A setting is missing or invalid, or two conflict.</exception>
+    /// <exception cref="UserException">A server with peers has no copy of the cluster's identity.</exception>
     public ServerSettings(Settings given) : base(given)
     {
         Name = Get(ServerFlags.Name);
@@ -98,7 +98,7 @@ internal sealed class ServerSettings : Settings
         }
         catch (FormatException wrong)
         {
-            throw new UsageException($"--{wrong.Message}");
+            throw new InputException($"--{wrong.Message}");
         }
     }
 
@@ -109,18 +109,18 @@ internal sealed class ServerSettings : Settings
         var peerListen = Find(ServerFlags.PeerListen);
         if (IsNewCluster && members is null)
         {
-            throw new UsageException(
+            throw new InputException(
                 "--initial-cluster-state new requires --initial-cluster, which lists the members");
         }
 
         if (members is not null && join is not null)
         {
-            throw new UsageException("--initial-cluster creates a cluster and --join joins one: specify only one");
+            throw new InputException("--initial-cluster creates a cluster and --join joins one: specify only one");
         }
 
         if (join is not null && peerListen is null)
         {
-            throw new UsageException("--peer-listen is required with --join: the other servers connect to it");
+            throw new InputException("--peer-listen is required with --join: the other servers connect to it");
         }
 
         if (join is not null) RequireIdentity();
@@ -129,7 +129,7 @@ internal sealed class ServerSettings : Settings
             if (join is null && peerListen is { } open && (open.StartsWith(
                 "0.0.0.0:", StringComparison.Ordinal) || open.StartsWith("[::]:", StringComparison.Ordinal)))
             {
-                throw new UsageException($"peers cannot reach {open}: advertise an address with --initial-cluster "
+                throw new InputException($"peers cannot reach {open}: advertise an address with --initial-cluster "
                     + $"{Name}=HOST:PORT in addition to --peer-listen");
             }
 
@@ -138,13 +138,13 @@ internal sealed class ServerSettings : Settings
 
         if (members.All(member => member.Name != Name))
         {
-            throw new UsageException($"--initial-cluster does not name this server, \"{Name}\"; it "
+            throw new InputException($"--initial-cluster does not name this server, \"{Name}\"; it "
                 + $"names {string.Join(", ", members.Select(member => member.Name))}");
         }
 
         if (members.Count > 1 && peerListen is null)
         {
-            throw new UsageException("--peer-listen is required when --initial-cluster names other servers");
+            throw new InputException("--peer-listen is required when --initial-cluster names other servers");
         }
 
         if (members.Count > 1) RequireIdentity();
@@ -154,7 +154,7 @@ internal sealed class ServerSettings : Settings
     {
         if (!PkiDirectory.ExistsIn(DataDirectory))
         {
-            throw new CommandException($"{DataDirectory}/pki is missing: servers of one cluster share "
+            throw new UserException($"{DataDirectory}/pki is missing: servers of one cluster share "
                 + "one identity. Create it once with `controlplane init --data DIR`, and start each server on a copy.");
         }
     }

@@ -1,4 +1,4 @@
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 
@@ -28,7 +28,7 @@ internal abstract record Setting(string Name, string Placeholder, string Help)
     public string? FromEnvironment =>
         Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } value ? value : null;
 
-    /// <exception cref="UsageException">The value is invalid.</exception>
+    /// <exception cref="InputException">The value is invalid.</exception>
     public abstract void Validate(string text);
 }
 
@@ -36,7 +36,7 @@ internal abstract record Setting(string Name, string Placeholder, string Help)
 internal sealed record Setting<T>(string Name, string Placeholder, string Help, Func<string, T> Parser)
     : Setting(Name, Placeholder, Help)
 {
-    /// <exception cref="UsageException">The value is invalid.</exception>
+    /// <exception cref="InputException">The value is invalid.</exception>
     public T Parse(string text)
     {
         try
@@ -45,7 +45,7 @@ internal sealed record Setting<T>(string Name, string Placeholder, string Help, 
         }
         catch (FormatException wrong)
         {
-            throw new UsageException($"{Flag} {text}: {wrong.Message}");
+            throw new InputException($"{Flag} {text}: {wrong.Message}");
         }
     }
 

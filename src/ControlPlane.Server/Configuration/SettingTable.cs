@@ -1,6 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -1,11 +1,11 @@
 using System.Collections.Immutable;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 
 /// <summary>
 /// The values given for the rows of a <see cref="SettingTable"/>. Immutable. Rows are matched by name, so a table can
-/// include another's row with its own default. Reading an invalid value throws a <see cref="UsageException"/>.
+/// include another's row with its own default. Reading an invalid value throws an <see cref="InputException"/>.
 /// </summary>
 internal class Settings(SettingTable table)
 {
@@ -22,8 +22,8 @@ internal class Settings(SettingTable table)
     public bool Has(Setting setting) => Given.ContainsKey(setting.Name);
 
     /// <summary>Returns the value or the default.</summary>
-    /// <exception cref="UsageException">There is neither.</exception>
-    public T Get<T>(Setting<T> setting) => setting.Parse(TextOf(setting) ?? throw new UsageException(
+    /// <exception cref="InputException">There is neither.</exception>
+    public T Get<T>(Setting<T> setting) => setting.Parse(TextOf(setting) ?? throw new InputException(
         $"{setting.Flag} is required (as a flag, as {setting.Variable}, or in the {SettingTable.ConfigFlag} file)"));
 
     /// <summary>Returns the value or the default, or null if there is neither.</summary>

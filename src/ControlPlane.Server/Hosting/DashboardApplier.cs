@@ -6,11 +6,11 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Applying;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Dashboard.Cluster;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Hosting;
 
@@ -130,7 +130,7 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
                 result.After is { } item && plans.TryGetValue(item.Key, out var plan)
                     ? result with { Placement = PlacementOf(plan) } : result), null);
         }
-        catch (Exception rejection) when (rejection is ApiException or CommandException)
+        catch (Exception rejection) when (rejection is ApiException or UserException)
         {
             return new(results, rejection.Message);
         }

@@ -5,11 +5,12 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
 using ControlPlane.Client.Http;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Apps;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Hosting;
 
@@ -38,7 +39,7 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
                 ConfigSecret = version.ConfigSecret,
             };
         }
-        catch (CommandException)
+        catch (UserException)
         {
             // One team's malformed ConfigMap must not break the page for others.
             return null;
@@ -52,14 +53,15 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
         var store = new AppStore(user.Client, app.Namespace, app.Name);
         try
         {
-            await new AppReleaser(store, this, userName, TerminalWriter.Null, TerminalWriter.Null, RolloutTimeout)
-                .RollBackAsync(number, cancellationToken);
+            var silent = TerminalWriter.Null;
+            var context = new ReleaseContext(store, this, userName, silent, silent, RolloutTimeout);
+            await new AppReleaser(context).RollBackAsync(number, cancellationToken);
             bool May(string verb) => user.May(new(verb, ImageTag.Resource, app.Namespace));
             if (Images is null || !May("create") || !May("update")) return;
             var digest = (await store.CurrentAsync(cancellationToken)).Version.Image.Split('@')[^1];
             await Images.TagAsync(app.Namespace, app.Name, digest, "latest", cancellationToken);
         }
-        catch (CommandException failure)
+        catch (UserException failure)
         {
             throw ApiErrors.NotNow(failure.Message);
         }

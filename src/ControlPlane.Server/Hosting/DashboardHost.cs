@@ -5,10 +5,10 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 using Microsoft.AspNetCore.Builder;
 
 namespace ControlPlane.Server.Hosting;
@@ -31,7 +31,7 @@ internal sealed class DashboardHost : IAsyncDisposable
     public Uri LinkFor(string host, string ticket) =>
         new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{ticket}");
 
-    /// <exception cref="CommandException">The port is in use.</exception>
+    /// <exception cref="UserException">The port is in use.</exception>
     public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
         ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {

@@ -7,7 +7,6 @@ using ControlPlane.Platform;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;
@@ -17,7 +16,7 @@ namespace ControlPlane.Server.Hosting;
 /// </summary>
 internal static class EtcdEndpoint
 {
-    /// <exception cref="CommandException">The port is in use.</exception>
+    /// <exception cref="UserException">The port is in use.</exception>
     public static async Task<EtcdHost> StartAsync(ServerSettings settings, ApiServerHost api,
         PkiDirectory identity, ReplicaHost store, ConsoleLog log, CancellationToken cancellationToken)
     {
@@ -51,7 +50,7 @@ internal static class EtcdEndpoint
         }
         catch (IOException taken) when (WebServers.IsPortInUse(taken))
         {
-            throw new CommandException($"cannot serve the etcd API on {listen}: another process is using that "
+            throw new UserException($"cannot serve the etcd API on {listen}: another process is using that "
                 + "port. Choose another --etcd-listen (port 0 is any free port), or stop that process.");
         }
     }

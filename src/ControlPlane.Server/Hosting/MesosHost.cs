@@ -2,9 +2,9 @@ using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Mesos.Http;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 using Microsoft.AspNetCore.Builder;
 
 namespace ControlPlane.Server.Hosting;
@@ -16,7 +16,7 @@ internal sealed class MesosHost(WebApplication app, SchedulerEndpoint endpoint, 
 
     public Uri Url => url;
 
-    /// <exception cref="CommandException">The port is in use.</exception>
+    /// <exception cref="UserException">The port is in use.</exception>
     public static async Task<MesosHost> StartAsync(ServerSettings settings,
         ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {

@@ -3,11 +3,11 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Client.Logging;
 using ControlPlane.Etcd.Client;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;
@@ -29,7 +29,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
     /// <summary>The ID of the Raft or etcd cluster. A restore changes it, but it is not unique.</summary>
     public string Id => Member?.State.Cluster.ToString() ?? $"{((EtcdStore)Store).ClusterId:x}";
 
-    /// <exception cref="CommandException">
+    /// <exception cref="UserException">
     /// The data directory or a credentials file is unusable, or a port is in use. The message gives the next step.
     /// </exception>
     public static async Task<OpenedStore> OpenAsync(
@@ -90,11 +90,11 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         }
         catch (UnusableDataDirectoryException unusable)
         {
-            throw new CommandException(unusable.Message);
+            throw new UserException(unusable.Message);
         }
         catch (SocketException taken)
         {
-            throw new CommandException($"cannot listen for other servers on {peerListen}: {taken.Message}. "
+            throw new UserException($"cannot listen for other servers on {peerListen}: {taken.Message}. "
                 + "Choose another --peer-listen, or stop the process that is using it.");
         }
     }
@@ -130,7 +130,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         catch (Exception unusable)
             when (unusable is CryptographicException or IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot use {reading} for etcd: {unusable.Message} Specify PEM files with "
+            throw new UserException($"cannot use {reading} for etcd: {unusable.Message} Specify PEM files with "
                 + "--etcd-cafile, --etcd-certfile and --etcd-keyfile.");
         }
     }

@@ -2,9 +2,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Rules;
 using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Hosting;
 

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Apps.Locking;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
@@ -20,7 +21,6 @@ using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Notifications;
 using ControlPlane.Server.Security;
 using ControlPlane.Server.Volumes;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;
@@ -79,7 +79,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 SignCertificate = identity.SignRequest,
             },
             logger: log.For("controllers"),
-            others: [.. others])
+            others: [context => new ReleaseController(context), .. others])
         {
             Caches = caches,
             LatestRevision = () => api.Revision,
@@ -130,7 +130,7 @@ internal sealed class ServerHost : IAsyncDisposable
     /// Starts a server and completes when its API is ready. In a multi-server cluster this waits for a leader, and logs
     /// if that is slow.
     /// </summary>
-    /// <exception cref="CommandException">
+    /// <exception cref="UserException">
     /// A port is in use, or the data directory is unusable. The message gives the next step.
     /// </exception>
     public static async Task<ServerHost> StartAsync(
@@ -203,7 +203,7 @@ internal sealed class ServerHost : IAsyncDisposable
     {
         if (_opened.Expelled is { IsCompletedSuccessfully: true, Result: var reason })
         {
-            throw new CommandException(reason);
+            throw new UserException(reason);
         }
     }
 
@@ -246,7 +246,7 @@ internal sealed class ServerHost : IAsyncDisposable
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot use {dataDirectory} as the data directory: {rejected.Message} Choose a "
+            throw new UserException($"cannot use {dataDirectory} as the data directory: {rejected.Message} Choose a "
                 + "writable directory with --data.");
         }
     }
@@ -291,7 +291,7 @@ internal sealed class ServerHost : IAsyncDisposable
         }
         catch (IOException taken) when (WebServers.IsPortInUse(taken))
         {
-            throw new CommandException($"cannot listen on {settings.Listen}: another process is using that port. "
+            throw new UserException($"cannot listen on {settings.Listen}: another process is using that port. "
                 + "Choose another --listen (port 0 is any free port), or stop that process.");
         }
     }

@@ -3,7 +3,6 @@ using ControlPlane.Client.Logging;
 using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
@@ -34,7 +33,7 @@ internal static class WebListener
     }
 
     /// <param name="subject">What is served and where, for the error.</param>
-    /// <exception cref="CommandException">The address is unavailable. The application is then disposed.</exception>
+    /// <exception cref="UserException">The address is unavailable. The application is then disposed.</exception>
     public static async Task StartAsync(
         WebApplication app, string subject, Setting flag, CancellationToken cancellationToken)
     {
@@ -45,7 +44,7 @@ internal static class WebListener
         catch (Exception error) when (error is IOException or System.Net.Sockets.SocketException)
         {
             await app.DisposeAsync();
-            throw new CommandException(
+            throw new UserException(
                 $"cannot serve {subject}: {error.Message} Choose another {flag.Flag} (port 0 is any free port).");
         }
     }

@@ -1,5 +1,4 @@
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Security;
@@ -28,7 +27,7 @@ internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider tim
                 logger.LogInformation("renewed certificates in {Directory}{Old}", identity, old);
             }
         }
-        catch (Exception rejected) when (rejected is CommandException or IOException or UnauthorizedAccessException)
+        catch (Exception rejected) when (rejected is UserException or IOException or UnauthorizedAccessException)
         {
             logger.LogError(
                 "cannot renew the certificates in {Directory}; the server certificate expires on "

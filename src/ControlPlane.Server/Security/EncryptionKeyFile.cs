@@ -1,5 +1,5 @@
+using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Security;
 
@@ -11,7 +11,7 @@ internal static class EncryptionKeyFile
     public static string DefaultIn(string dataDirectory) => Path.Combine(dataDirectory, "pki", Name);
 
     /// <summary>Loads the keys, with the newest one active. A missing file has none.</summary>
-    /// <exception cref="CommandException">The file is malformed or unreadable.</exception>
+    /// <exception cref="UserException">The file is malformed or unreadable.</exception>
     public static StoreEncryption Load(string path)
     {
         var encryption = new StoreEncryption(path);
@@ -23,7 +23,7 @@ internal static class EncryptionKeyFile
         }
         catch (Exception unusable) when (unusable is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot use the key file {path}: {unusable.Message.TrimEnd('.')}. Each line "
+            throw new UserException($"cannot use the key file {path}: {unusable.Message.TrimEnd('.')}. Each line "
                 + "must be 32 bytes in base64; copy the file from another server or a backup.");
         }
     }

@@ -5,8 +5,8 @@ using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Tooling.Messages;
 using static ControlPlane.ApiServer.Administration.AdministrationBodies;
 
 namespace ControlPlane.Server.Security;
@@ -49,7 +49,7 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
                 _ => throw ApiErrors.NotServed(),
             };
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CommandException)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or UserException)
         {
             throw ApiErrors.NotNow($"the server cannot update its key files: {failure.Message}");
         }

@@ -5,7 +5,6 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -107,7 +106,7 @@ internal sealed class PkiDirectory
     /// to expiry or lack one of <paramref name="hosts"/>.
     /// </summary>
     /// <param name="keyFile">The encryption key file, if it is not in <c>pki</c>.</param>
-    /// <exception cref="CommandException">
+    /// <exception cref="UserException">
     /// A file is missing or unreadable. The message names it and gives the next step.
     /// </exception>
     public static PkiDirectory OpenOrCreate(string dataDirectory, IReadOnlyCollection<string> hosts, TimeProvider time,
@@ -127,7 +126,7 @@ internal sealed class PkiDirectory
 
         if (keyFile != inside && File.Exists(inside))
         {
-            if (!File.Exists(keyFile)) throw new CommandException($"{keyFile} does not exist; move {inside} there");
+            if (!File.Exists(keyFile)) throw new UserException($"{keyFile} does not exist; move {inside} there");
             logger?.LogWarning("{Inside} is ignored, but exposes its keys; keep them only in {File}", inside, keyFile);
         }
         else if (keyFile != inside && !File.Exists(keyFile))
@@ -144,7 +143,7 @@ internal sealed class PkiDirectory
         }
         catch (UnusableDataDirectoryException missingKey)
         {
-            throw new CommandException(missingKey.Message);
+            throw new UserException(missingKey.Message);
         }
     }
 

@@ -3,12 +3,11 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Server.Security;
 
 /// <summary>
-/// Reads and writes the files in <c>pki</c>. An unusable file causes a <see cref="CommandException"/> that names it and
+/// Reads and writes the files in <c>pki</c>. An unusable file causes a <see cref="UserException"/> that names it and
 /// gives the next step.
 /// </summary>
 internal sealed class PkiFiles(string directory)
@@ -62,7 +61,7 @@ internal sealed class PkiFiles(string directory)
         catch (Exception invalid)
             when (invalid is CryptographicException or JsonException or FormatException or ArgumentException)
         {
-            throw new CommandException(isRotated
+            throw new UserException(isRotated
                 ? $"{PathOf(KeyringName)} is damaged: {invalid.Message} Copy it from another server or a backup."
                 : $"{directory}/ca.crt and ca.key do not match: {invalid.Message}. Restore both from the same "
                     + "`controlplane init`.");
@@ -98,7 +97,7 @@ internal sealed class PkiFiles(string directory)
         }
         catch (Exception invalid) when (invalid is CryptographicException or ArgumentException)
         {
-            throw new CommandException($"{directory}/{name}.crt and {name}.key do not match: {invalid.Message}. "
+            throw new UserException($"{directory}/{name}.crt and {name}.key do not match: {invalid.Message}. "
                 + "Delete both; they are reissued on the next start.");
         }
     }
@@ -125,7 +124,7 @@ internal sealed class PkiFiles(string directory)
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot read {PathOf(file)}: {exception.Message}. It is "
+            throw new UserException($"cannot read {PathOf(file)}: {exception.Message}. It is "
                 + "created by `controlplane init --data DIR`; every server starts on a copy of that directory.");
         }
     }

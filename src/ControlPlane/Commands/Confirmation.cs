@@ -1,6 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
@@ -11,7 +11,7 @@ internal sealed class Confirmation(Terminal terminal)
         new("--yes", "-y") { Description = "Do not ask on a terminal before data is destroyed" };
 
     /// <param name="loss">What is destroyed, worded to follow "This deletes".</param>
-    /// <exception cref="CommandException">The user did not agree.</exception>
+    /// <exception cref="UserException">The user did not agree.</exception>
     public async Task RequireAsync(ParseResult parsed, string loss, CancellationToken stop)
     {
         if (!terminal.CanPrompt || parsed.GetValue(Option)) return;
@@ -20,6 +20,6 @@ internal sealed class Confirmation(Terminal terminal)
         // A read of the console ignores cancellation.
         var answer = await Task.Run(terminal.In.ReadLine, stop).WaitAsync(stop);
         if (answer?.Trim().ToLowerInvariant() is "y" or "yes") return;
-        throw new CommandException("canceled; nothing was changed. To skip the question, add --yes");
+        throw new UserException("canceled; nothing was changed. To skip the question, add --yes");
     }
 }

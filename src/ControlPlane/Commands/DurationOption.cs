@@ -1,7 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Api.Rules;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
@@ -19,17 +20,17 @@ internal sealed class DurationOption : Option<string?>
     public bool AcceptsSeconds { get; init; }
 
     /// <summary>Returns the value or the default, or zero if there is neither.</summary>
-    /// <exception cref="UsageException">The value is not a duration.</exception>
+    /// <exception cref="InputException">The value is not a duration.</exception>
     public TimeSpan Get(ParseResult parsed) => Find(parsed) ?? TimeSpan.Zero;
 
     /// <summary>Returns the value or the default, or null if there is neither.</summary>
-    /// <exception cref="UsageException">The value is not a duration.</exception>
+    /// <exception cref="InputException">The value is not a duration.</exception>
     public TimeSpan? Find(ParseResult parsed)
     {
         if (parsed.GetValue(this) is not { } text) return null;
         if (Durations.TryParse(text, out var duration)) return duration;
         return AcceptsSeconds && double.TryParse(text, CultureInfo.InvariantCulture, out var seconds)
             ? Saturating.Seconds(seconds > 0 ? seconds : 0)
-            : throw new UsageException($"{Name}: \"{text}\" is {Durations.Invalid}");
+            : throw new InputException($"{Name}: \"{text}\" is {Durations.Invalid}");
     }
 }

@@ -1,6 +1,6 @@
 using System.CommandLine.Parsing;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
@@ -13,7 +13,7 @@ internal static class LinuxCommands
         "image list", "image prune", "backup restore", "snapshot restore", "member force-new-cluster",
     ];
 
-    /// <exception cref="CommandException">The command needs Linux, and this is another system.</exception>
+    /// <exception cref="UserException">The command needs Linux, and this is another system.</exception>
     public static void Check(CommandResult result, Terminal terminal)
     {
         var name = result.Parent is CommandResult { Parent: not null } group
@@ -21,11 +21,11 @@ internal static class LinuxCommands
         if (Names.Contains(name)) Require(name, terminal);
     }
 
-    /// <exception cref="CommandException">This is not Linux.</exception>
+    /// <exception cref="UserException">This is not Linux.</exception>
     public static void Require(string command, Terminal terminal)
     {
         if (terminal.IsLinux) return;
-        throw new CommandException($"`controlplane {command}` needs Linux. Run it on a Linux host, in a VM or in "
+        throw new UserException($"`controlplane {command}` needs Linux. Run it on a Linux host, in a VM or in "
             + "WSL 2, and use the client commands from here with that cluster's kubeconfig.");
     }
 }

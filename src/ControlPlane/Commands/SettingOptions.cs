@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 
@@ -40,7 +40,7 @@ internal static class SettingOptions
     /// </summary>
     /// <param name="variables">Reads a setting's variable. Null for this process's environment.</param>
     /// <param name="directory">The base of a relative <c>--config</c> path, if not the working directory.</param>
-    /// <exception cref="CommandException">
+    /// <exception cref="UserException">
     /// The file is unreadable, is not a map, or has an unknown key. A misspelled setting must not be ignored.
     /// </exception>
     public static Settings Read(
@@ -61,7 +61,7 @@ internal static class SettingOptions
                 null => null,
                 JsonValue scalar => scalar.ToString(),
                 JsonArray list => string.Join(',', list.Select(item => item?.ToString())),
-                _ => throw new CommandException($"--config {file}: \"{row.Name}\" must be a value or a list"),
+                _ => throw new UserException($"--config {file}: \"{row.Name}\" must be a value or a list"),
             };
         }
     }
@@ -84,19 +84,19 @@ internal static class SettingOptions
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ManifestException)
         {
-            throw new CommandException($"--config {file}: {exception.Message}");
+            throw new UserException($"--config {file}: {exception.Message}");
         }
 
         if (document is not JsonObject values)
         {
-            throw new CommandException($"--config {file}: expected a map of settings such as `name: s1`");
+            throw new UserException($"--config {file}: expected a map of settings such as `name: s1`");
         }
 
         var known = table.Rows.Select(row => row.Name).Order(StringComparer.Ordinal).ToList();
         foreach (var (name, _) in values)
         {
             if (known.Contains(name)) continue;
-            throw new CommandException(
+            throw new UserException(
                 $"--config {file}: unknown setting \"{name}\"; valid settings: {string.Join(", ", known)}");
         }
 

@@ -1,5 +1,4 @@
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 
@@ -8,12 +7,12 @@ internal static class SystemLibraries
 {
     private static readonly string[] CommandsWithoutCryptography = ["completion", "install", "import", "simulate"];
 
-    /// <exception cref="CommandException">The command needs OpenSSL, which is not installed.</exception>
+    /// <exception cref="UserException">The command needs OpenSSL, which is not installed.</exception>
     public static void Check(string command)
     {
         if (!OperatingSystem.IsLinux() || CommandsWithoutCryptography.Contains(command)) return;
         if (OpenSsl.IsInstalled) return;
-        throw new CommandException("OpenSSL's libssl is missing. Install the package libssl3 on Debian and Ubuntu, "
+        throw new UserException("OpenSSL's libssl is missing. Install the package libssl3 on Debian and Ubuntu, "
             + "openssl-libs on Fedora and RHEL, or libopenssl3 on SUSE");
     }
 }

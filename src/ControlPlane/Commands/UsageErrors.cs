@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands;
 

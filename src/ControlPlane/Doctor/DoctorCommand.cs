@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Doctor;
 
@@ -43,7 +43,7 @@ internal static class DoctorCommand
         {
             var directory = parsed.GetValue(data);
             var wanted = parsed.GetValue(ports) ?? [];
-            if (directory is "") throw new UsageException("--data is empty; specify a directory");
+            if (directory is "") throw new InputException("--data is empty; specify a directory");
             using var cluster = parsed.GetValue(host) || directory is not null || wanted.Length > 0 ? null
                 : Connect(options, parsed, terminal);
             if (cluster is null)

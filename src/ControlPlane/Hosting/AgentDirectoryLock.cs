@@ -1,4 +1,4 @@
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Hosting;
 
@@ -8,7 +8,7 @@ namespace ControlPlane.Hosting;
 internal static class AgentDirectoryLock
 {
     /// <summary>Acquires the lock, which is held until disposed or until the process exits for any reason.</summary>
-    /// <exception cref="CommandException">Another agent holds the lock, or the directory is not writable.</exception>
+    /// <exception cref="UserException">Another agent holds the lock, or the directory is not writable.</exception>
     public static IDisposable Acquire(string directory)
     {
         var path = Path.Combine(directory, "lock");
@@ -22,12 +22,12 @@ internal static class AgentDirectoryLock
         }
         catch (IOException) when (File.Exists(path))
         {
-            throw new CommandException(
+            throw new UserException(
                 $"another agent is using {directory}; stop it, or choose another directory with --data");
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException(
+            throw new UserException(
                 $"cannot use {directory} as the agent's data directory: {rejected.Message} Choose "
                 + "a writable directory with --data.");
         }

@@ -8,7 +8,6 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Hosting;
 
@@ -20,7 +19,7 @@ internal static class ClusterKeys
 
     /// <summary>Creates <c>pki</c> in a server's data directory. Can be repeated after any failure.</summary>
     /// <param name="bootstrap">The result of <see cref="JoinToken.DiscoverAsync"/>.</param>
-    /// <exception cref="CommandException">The token was rejected. The message gives the next step.</exception>
+    /// <exception cref="UserException">The token was rejected. The message gives the next step.</exception>
     public static async Task FetchAsync(
         string directory, string name, ClientConfig bootstrap, CancellationToken cancellationToken)
     {
@@ -32,7 +31,7 @@ internal static class ClusterKeys
         var files = (await SendAsync(bootstrap, request, cancellationToken)).Object("files");
         if (files.TextOrNull("ca.key") is null || files.TextOrNull("ca.crt") is null)
         {
-            throw new CommandException("the server's response has no keys; check that the versions match");
+            throw new UserException("the server's response has no keys; check that the versions match");
         }
 
         new PkiFiles(Path.Combine(directory, "pki"))
@@ -51,12 +50,12 @@ internal static class ClusterKeys
         }
         catch (ApiException rejection) when (rejection.Status.Code == 401)
         {
-            throw new CommandException("the servers do not accept the server token: it has expired, or its key was "
+            throw new UserException("the servers do not accept the server token: it has expired, or its key was "
                 + "retired. Create a new one with `controlplane token create --role server`");
         }
         catch (ApiException rejection)
         {
-            throw new CommandException($"cannot join as a server: {rejection.Message}");
+            throw new UserException($"cannot join as a server: {rejection.Message}");
         }
     }
 }

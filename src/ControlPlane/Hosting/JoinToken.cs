@@ -4,7 +4,6 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Hosting;
 
@@ -19,32 +18,32 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
     /// <summary>Whether it is a server token, which yields the cluster's keys and no node certificate.</summary>
     public bool IsForServer => Secret.StartsWith(IServerAuthority.TokenPrefix, StringComparison.Ordinal);
 
-    /// <exception cref="CommandException">The string is not a join token.</exception>
+    /// <exception cref="UserException">The string is not a join token.</exception>
     public static JoinToken Parse(string text)
     {
         var dot = text.IndexOf('.');
         if (dot == 64 && text.Length == 97 && text[65..].All(char.IsAsciiHexDigitLower))
         {
-            throw new CommandException("this join token has the old, non-expiring format, which servers no longer "
+            throw new UserException("this join token has the old, non-expiring format, which servers no longer "
                 + "accept. Upgrade the servers, create a new token with `controlplane token create`, and start the "
                 + "agent with it on its old data directory: it keeps its node and pods");
         }
 
         return dot == 64 && text.Length > 65 && text[..64].All(char.IsAsciiHexDigitLower)
             ? new(text[..64], text[65..])
-            : throw new CommandException("this is not a join token; create one with `controlplane token create`");
+            : throw new UserException("this is not a join token; create one with `controlplane token create`");
     }
 
     /// <summary>Fetches and verifies the cluster's CA, and returns a client configuration that trusts it.</summary>
     /// <param name="servers">One or more comma-separated URLs.</param>
     /// <exception cref="ServerUnreachableException">No server is reachable yet.</exception>
-    /// <exception cref="CommandException">The servers belong to another cluster.</exception>
+    /// <exception cref="UserException">The servers belong to another cluster.</exception>
     public async Task<ClientConfig> DiscoverAsync(string servers, CancellationToken cancellationToken)
     {
         var config = ClientConfig.ForToken(servers, Secret);
         if (IsForServer && config.Servers.FirstOrDefault(server => server.Scheme != Uri.UriSchemeHttps) is { } plain)
         {
-            throw new CommandException($"{plain} would receive the server token without TLS; use https://");
+            throw new UserException($"{plain} would receive the server token without TLS; use https://");
         }
 
         // The connection is untrusted. The CA that it returns is checked against the fingerprint.
@@ -74,6 +73,6 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
         }
 
         var message = $"cannot join: {string.Join("; ", problems)}";
-        throw hasResponse ? new CommandException(message) : new ServerUnreachableException(message, wasSent: false);
+        throw hasResponse ? new UserException(message) : new ServerUnreachableException(message, wasSent: false);
     }
 }

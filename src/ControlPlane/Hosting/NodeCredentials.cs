@@ -11,7 +11,6 @@ using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
@@ -106,7 +105,7 @@ internal sealed class NodeCredentials
     /// <exception cref="ServerUnreachableException">
     /// No server is reachable yet, or the cluster has no leader.
     /// </exception>
-    /// <exception cref="CommandException">The server rejected the request. The message gives the next step.</exception>
+    /// <exception cref="UserException">The server rejected the request. The message gives the next step.</exception>
     public static async Task<NodeCredentials> JoinAsync(string directory,
         NodeScope scope, ClientConfig bootstrap, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -135,7 +134,7 @@ internal sealed class NodeCredentials
                 if (hasChanged) await PollAsync(connection, timeout.Token);
                 reported = null;
             }
-            catch (Exception failure) when (failure is CommandException or ApiException or IOException
+            catch (Exception failure) when (failure is UserException or ApiException or IOException
                 or UnauthorizedAccessException or OperationCanceledException or HttpRequestException)
             {
                 if (await ProblemOfAsync(failure, timeout.Token) is { } problem && problem != reported)
@@ -218,7 +217,7 @@ internal sealed class NodeCredentials
         var remedy = _path is null ? "Restart this process to get a new one" : $"Delete {_path} and restart the agent "
             + $"with a token from `controlplane token create --node {_scope}`; its pods keep running";
         var present = _certificate.Current;
-        if (present.NotAfter <= _time.GetUtcNow() && failure is ApiException or CommandException)
+        if (present.NotAfter <= _time.GetUtcNow() && failure is ApiException or UserException)
         {
             return $"expired on {present.NotAfter.ToUniversalTime():yyyy-MM-dd}. {remedy}";
         }
@@ -285,7 +284,7 @@ internal sealed class NodeCredentials
         {
             // An agent that has joined before needs a token for its existing node.
             var option = path is not null && File.Exists(path) ? $" --node {scope}" : "";
-            throw new CommandException("the servers do not accept the join token: it has expired, or was created "
+            throw new UserException("the servers do not accept the join token: it has expired, or was created "
                 + $"for another cluster. Create a new one with `controlplane token create{option}`");
         }
         catch (ApiException busy) when (busy.Status.Code is 429 or 503)
@@ -295,15 +294,15 @@ internal sealed class NodeCredentials
         catch (ApiException rejection)
         {
             var hint = rejection.IsNotFound ? "; if the servers are older than this agent, upgrade them first" : "";
-            throw new CommandException($"cannot join as node {scope}: {rejection.Message}{hint}");
+            throw new UserException($"cannot join as node {scope}: {rejection.Message}{hint}");
         }
 
-        var certificate = response?["certificate"]?.ToString() ?? throw new CommandException(
+        var certificate = response?["certificate"]?.ToString() ?? throw new UserException(
             "the server's response has no certificate; check that the agent and server versions match");
         var issued = X509Certificate2.CreateFromPem(certificate, key.ExportPkcs8PrivateKeyPem());
 
         // Storing a certificate from a server with a wrong clock would lock this agent out once that is corrected.
-        return LeafPolicy.IsValidAt(issued, time.GetUtcNow()) ? issued : throw new CommandException(
+        return LeafPolicy.IsValidAt(issued, time.GetUtcNow()) ? issued : throw new UserException(
             $"the server issued a certificate that starts at {issued.NotBefore.ToUniversalTime():u}, but this host's "
             + $"time is {time.GetUtcNow():u}; correct the clock of the server or of this host");
     }

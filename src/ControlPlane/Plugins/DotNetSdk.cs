@@ -1,5 +1,5 @@
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Plugins;
 
@@ -12,7 +12,7 @@ internal static class DotNetSdk
     /// <summary>Runs <c>dotnet</c> to completion.</summary>
     /// <param name="failure">The prefix of the error message on failure.</param>
     /// <returns>Its standard output.</returns>
-    /// <exception cref="CommandException">The command failed, or no SDK is installed.</exception>
+    /// <exception cref="UserException">The command failed, or no SDK is installed.</exception>
     public static Task<string> RunAsync(
         string failure, IEnumerable<string> arguments, CancellationToken cancellationToken) =>
         LocalProgram.RunAsync(new("dotnet", arguments), failure, Missing, cancellationToken);

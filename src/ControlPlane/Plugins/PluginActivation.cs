@@ -1,8 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 
@@ -15,14 +14,14 @@ internal sealed class PluginActivation(Cluster cluster, Terminal terminal, strin
         new("--force") { Description = "Go on even if stored objects would lose a field or become unreadable" };
 
     /// <summary>Names the stored objects that a revision's schemas would harm.</summary>
-    /// <exception cref="CommandException">There are some, and <paramref name="isForced"/> is false.</exception>
+    /// <exception cref="UserException">There are some, and <paramref name="isForced"/> is false.</exception>
     public async Task CheckAsync(PluginDeclaration? declaration, bool isForced, CancellationToken cancellationToken)
     {
         var harm = await _schemas.HarmOfAsync(declaration, cancellationToken);
         if (harm.Count == 0) return;
         Warn(terminal, "with the new schema, these objects would lose a field or become unreadable:", harm);
         if (isForced) return;
-        throw new CommandException($"{name} was not changed, to protect {harm.Count} of its objects. Change them or"
+        throw new UserException($"{name} was not changed, to protect {harm.Count} of its objects. Change them or"
             + " the records first, or save them with kubectl get -o yaml and repeat this with --force");
     }
 

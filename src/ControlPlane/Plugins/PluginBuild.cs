@@ -4,7 +4,6 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Platform;
 using ControlPlane.Plugin;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 
@@ -17,14 +16,14 @@ internal sealed partial record PluginBuild(string Source, string Name)
     private static readonly TimeSpan DeclarationTimeout = TimeSpan.FromSeconds(60);
 
     /// <param name="path">A C# file, a project file, or a directory with one project in it or in <c>src</c>.</param>
-    /// <exception cref="CommandException">The path is none of these.</exception>
+    /// <exception cref="UserException">The path is none of these.</exception>
     public static PluginBuild For(string path)
     {
         if (Directory.Exists(path))
         {
             var projects = new[] { path, Path.Combine(path, "src") }.Where(Directory.Exists)
                 .Select(directory => Directory.GetFiles(directory, "*.csproj")).FirstOrDefault(all => all.Length > 0);
-            path = projects is [var project] ? project : throw new CommandException(projects is null
+            path = projects is [var project] ? project : throw new UserException(projects is null
                 ? $"there is no .csproj file in \"{path}\" or its src directory; create a project with:"
                     + " controlplane plugin new website --project"
                 : $"\"{path}\" has several projects; pass one of: {string.Join(", ", projects.Order())}");
@@ -35,14 +34,14 @@ internal sealed partial record PluginBuild(string Source, string Name)
         {
             ".cs" => new(path, PluginTemplate.ValidateName(name)),
             ".csproj" => new(path, PluginTemplate.ValidateName(Separators().Replace(name, "-").ToLowerInvariant())),
-            _ => throw new CommandException(
+            _ => throw new UserException(
                 $"\"{path}\" is not a C# file or a project; create one with: controlplane plugin new website"),
         };
     }
 
     /// <summary>Publishes the plug-in and its dependencies, except .NET itself, to a directory.</summary>
     /// <returns>What the plug-in declares. To get that, it is run once, without a cluster.</returns>
-    /// <exception cref="CommandException">The build failed. The message includes the compiler's output.</exception>
+    /// <exception cref="UserException">The build failed. The message includes the compiler's output.</exception>
     public async Task<PluginDeclaration> RunAsync(string directory, CancellationToken cancellationToken)
     {
         await PluginPackage.UnpackAsync(cancellationToken);
@@ -53,7 +52,7 @@ internal sealed partial record PluginBuild(string Source, string Name)
         var programs = Directory.GetFiles(directory, $"*{Suffix}").Select(path => path[..^Suffix.Length]).ToList();
         var own = Path.Combine(directory, Path.GetFileNameWithoutExtension(Source));
         var program = programs is [var only] ? only : programs.Find(path => path == own)
-            ?? throw new CommandException($"{Source} is not a program; set <OutputType>Exe</OutputType> and call"
+            ?? throw new UserException($"{Source} is not a program; set <OutputType>Exe</OutputType> and call"
                 + " Plugin.RunAsync(args)");
         var declaration = await ReadDeclarationAsync($"{program}.dll", cancellationToken);
 
@@ -87,11 +86,11 @@ internal sealed partial record PluginBuild(string Source, string Name)
                 .LastOrDefault(line => line.StartsWith(PluginProtocol.DeclarationMark, StringComparison.Ordinal));
             return EmbeddedJson.Read(line?[PluginProtocol.DeclarationMark.Length..]) is JsonObject document
                 ? new(document)
-                : throw new CommandException($"{Source} does not declare its kinds; {Remedy}");
+                : throw new UserException($"{Source} does not declare its kinds; {Remedy}");
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new CommandException(
+            throw new UserException(
                 $"{Source} has not declared its kinds in {DeclarationTimeout.TotalSeconds} s; {Remedy}");
         }
     }

@@ -5,9 +5,9 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.Server.Hosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 
@@ -191,7 +191,7 @@ internal static class PluginCommand
         const long MinBytes = 64L << 20, MaxBytes = 64L << 30;
         if (text is null) return null;
         return Quantity.TryParse(text, out var size) && size.Value is >= MinBytes and <= MaxBytes ? size.Value
-            : throw new UsageException($"--heap-limit: \"{text}\" is invalid: write a size from 64Mi to 64Gi");
+            : throw new InputException($"--heap-limit: \"{text}\" is invalid: write a size from 64Mi to 64Gi");
     }
 
     private static ImmutableSortedDictionary<string, string> WithHeapLimit(
@@ -206,7 +206,7 @@ internal static class PluginCommand
         {
             if ((parts.Length < 2 ? "write NAME=VALUE" : PluginEnvironment.ProblemOf(parts[0])) is { } problem)
             {
-                throw new UsageException($"--env: \"{parts[0]}\" is invalid: {problem}");
+                throw new InputException($"--env: \"{parts[0]}\" is invalid: {problem}");
             }
 
             variables = variables.SetItem(parts[0], parts[1]);
@@ -255,10 +255,10 @@ internal static class PluginCommand
             var (archive, _) = await PluginLookup.GetAsync(cluster, parsed.GetValue(name)!, cancellationToken);
             var stored = archive.Revisions;
             var target = parsed.GetValue(to) is { } number
-                ? stored.FirstOrDefault(revision => revision.Number == number) ?? throw new CommandException(
+                ? stored.FirstOrDefault(revision => revision.Number == number) ?? throw new UserException(
                     $"--to-revision: {archive.Name} has no revision {number}; choose one of"
                         + $" {string.Join(", ", stored.Select(revision => revision.Number))}")
-                : stored.ElementAtOrDefault(1) ?? throw new CommandException(
+                : stored.ElementAtOrDefault(1) ?? throw new UserException(
                     $"{archive.Name} has no earlier revision; stop it with: controlplane plugin remove {archive.Name}");
             var activation = new PluginActivation(cluster, terminal, archive.Name);
             if (target.Version != archive.Current.Version)

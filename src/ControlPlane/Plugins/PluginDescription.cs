@@ -1,10 +1,10 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Commands;
+using ControlPlane.Api.Rules;
+using ControlPlane.Cli;
 using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 

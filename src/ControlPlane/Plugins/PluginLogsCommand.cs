@@ -3,8 +3,8 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 
@@ -26,7 +26,7 @@ internal static class PluginLogsCommand
         {
             if (parsed.GetValue(tail) is < 0 and var invalid)
             {
-                throw new UsageException($"--tail: {invalid} is invalid; must be 0 or more");
+                throw new InputException($"--tail: {invalid} is invalid; must be 0 or more");
             }
 
             using var cluster = options.Connect(parsed, terminal);

@@ -1,7 +1,7 @@
 using System.CommandLine;
-using ControlPlane.Commands;
+using ControlPlane.Cli;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 
@@ -11,7 +11,7 @@ internal static class PluginLookup
     public static Argument<string> NameArgument() =>
         new("name") { Description = "Name of the plug-in", HelpName = "NAME" };
 
-    /// <exception cref="CommandException">There is no such plug-in.</exception>
+    /// <exception cref="UserException">There is no such plug-in.</exception>
     public static async Task<(PluginArchive Archive, PluginState? State)> GetAsync(
         Cluster cluster, string name, CancellationToken cancellationToken) =>
         await PluginArchive.FindHeadAsync(cluster.Client, PluginTemplate.ValidateName(name), cancellationToken)
@@ -25,6 +25,6 @@ internal static class PluginLookup
         await PluginArchive.FindHeadAsync(cluster.Client, name, cancellationToken) is { } head
             ? PluginArchive.Of(head) : null;
 
-    public static CommandException NotFound(string name) =>
+    public static UserException NotFound(string name) =>
         new($"there is no plug-in \"{name}\"; see: controlplane plugin list");
 }

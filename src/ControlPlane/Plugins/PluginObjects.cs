@@ -4,9 +4,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
-using ControlPlane.Commands;
+using ControlPlane.Applying;
+using ControlPlane.Cli;
 using ControlPlane.PluginHosting;
-using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Plugins;
 

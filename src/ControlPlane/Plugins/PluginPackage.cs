@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Plugins;
 
@@ -27,7 +26,7 @@ internal static class PluginPackage
     public static string Version => Product.Version;
 
     /// <summary>Unpacks the package into the local .NET SDK's global packages directory.</summary>
-    /// <exception cref="CommandException">No SDK is installed.</exception>
+    /// <exception cref="UserException">No SDK is installed.</exception>
     public static async Task UnpackAsync(CancellationToken cancellationToken) =>
         Unpack(await PackagesDirectoryAsync(cancellationToken));
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Plugins;
 
@@ -15,21 +15,21 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
 
     public bool IsFramework => Name == "framework";
 
-    /// <exception cref="UsageException">The name is not valid for a new kind.</exception>
+    /// <exception cref="InputException">The name is not valid for a new kind.</exception>
     public static PluginTemplate For(string name)
     {
         name = ValidateName(name.EndsWith(".cs", StringComparison.Ordinal) ? name[..^3] : name);
         if (name == "framework") return new(name, "Render", "renders");
         var kind = string.Concat(name.Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
         return KindTable.Served.All.Any(served => served.Kind.Kind == kind)
-            ? throw new UsageException($"the kind {kind} already exists: choose another name")
+            ? throw new InputException($"the kind {kind} already exists: choose another name")
             : new(name, kind, PluralOf(kind.ToLowerInvariant()));
     }
 
     /// <summary>Validates and returns a plug-in name.</summary>
-    /// <exception cref="UsageException">The name is not valid for a kind.</exception>
+    /// <exception cref="InputException">The name is not valid for a kind.</exception>
     public static string ValidateName(string name) => NamePattern().IsMatch(name) ? name
-        : throw new UsageException(
+        : throw new InputException(
             $"\"{name}\" is not a valid name: use 2 to 40 lowercase letters, digits and single dashes,"
                 + " starting with a letter, such as website or nightly-backup");
 

@@ -8,12 +8,10 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Setup;
 
@@ -85,7 +83,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         var credentials = OpenNodeCredentials();
         if (credentials is null && token is null)
         {
-            throw new CommandException($"the certificate of node {_host.Name} has expired. Add --token-file, with a "
+            throw new UserException($"the certificate of node {_host.Name} has expired. Add --token-file, with a "
                 + $"token from `controlplane token create --node {_host.Name}`");
         }
 
@@ -97,7 +95,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         var older = await new UpgradeSteps(cluster, terminal).FindOlderServerAsync(stop);
         if (older is not null && (_host.Agent is null || agent.IsUpgrade))
         {
-            throw new CommandException($"the server at {older.Host} is of an earlier release than this binary "
+            throw new UserException($"the server at {older.Host} is of an earlier release than this binary "
                 + $"({Product.Version}). Upgrade all servers first, or use their binary");
         }
 
@@ -197,7 +195,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         terminal.Out.WriteLine($"Waiting for {subject} …");
         var lastError = "";
         if (await Poll.UntilAsync(CheckAsync, PollInterval, request.Timeout, TimeProvider.System, stop)) return;
-        throw new CommandException($"{subject} is not ready after {request.Timeout.TotalSeconds:0} s. {remedy}, and "
+        throw new UserException($"{subject} is not ready after {request.Timeout.TotalSeconds:0} s. {remedy}, and "
             + "run this command again", lastError.Split('\n', StringSplitOptions.RemoveEmptyEntries));
 
         async Task<bool> CheckAsync()

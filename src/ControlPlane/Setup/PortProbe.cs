@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Setup;
 
@@ -11,7 +11,7 @@ internal static class PortProbe
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns the local IPv4 address from which the first reachable server is reached.</summary>
-    /// <exception cref="CommandException">None is reachable. The message names the port.</exception>
+    /// <exception cref="UserException">None is reachable. The message names the port.</exception>
     public static async Task<string> ReachApiAsync(IReadOnlyList<Uri> servers, CancellationToken stop)
     {
         foreach (var server in servers.SkipLast(1))
@@ -20,7 +20,7 @@ internal static class PortProbe
             {
                 return await ReachAsync(server, "the API", stop);
             }
-            catch (CommandException)
+            catch (UserException)
             {
                 // The last server's error is reported.
             }
@@ -31,7 +31,7 @@ internal static class PortProbe
 
     /// <summary>Returns the local IPv4 address of a connection to a URL's host and port.</summary>
     /// <param name="purpose">What the port is for, such as "the API".</param>
-    /// <exception cref="CommandException">It is not reachable. The message names the port.</exception>
+    /// <exception cref="UserException">It is not reachable. The message names the port.</exception>
     public static async Task<string> ReachAsync(Uri target, string purpose, CancellationToken stop)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -46,7 +46,7 @@ internal static class PortProbe
             || (failure is OperationCanceledException && !stop.IsCancellationRequested))
         {
             var reason = failure is OperationCanceledException ? "no response" : failure.Message;
-            throw new CommandException($"TCP port {target.Port} of {target.Host}, for {purpose}, is not reachable over "
+            throw new UserException($"TCP port {target.Port} of {target.Host}, for {purpose}, is not reachable over "
                 + $"IPv4 ({reason}). Check that its server runs, and allow this host in that host's firewall and in "
                 + "any between them");
         }

@@ -12,12 +12,11 @@ using ControlPlane.Commands.Installation;
 using ControlPlane.Doctor;
 using ControlPlane.Platform;
 using ControlPlane.Setup.Firewalls;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Setup;
 
 /// <summary>
-/// The checks of one run of <c>setup</c>. Each prints its findings. An error throws a <see cref="CommandException"/>
+/// The checks of one run of <c>setup</c>. Each prints its findings. An error throws a <see cref="UserException"/>
 /// only on a host that is not yet set up, and so never stops an upgrade.
 /// </summary>
 internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal terminal)
@@ -77,7 +76,7 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
     {
         var address = IPAddress.Parse(host.Address);
         var (link, subnet) = HostAddresses.LinkOf(address)
-            ?? throw new CommandException($"{address} is not an address of this host; set --node-ip to one that is");
+            ?? throw new UserException($"{address} is not an address of this host; set --node-ip to one that is");
         var peer = host.JoinUrls is [var first, ..] && IPAddress.TryParse(first.Host, out var parsed) ? parsed : null;
         return new(address, link, peer, host.IsServer, IsAlone: host.Join is null) { Subnet = subnet };
     }
@@ -86,7 +85,7 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
     {
         findings.ForEach(finding => finding.Print(terminal));
         if (ignoresErrors || host.Agent is not null || !findings.Exists(finding => finding.IsError)) return;
-        throw new CommandException("this host fails the checks above; fix the errors and run this command again, or "
+        throw new UserException("this host fails the checks above; fix the errors and run this command again, or "
             + "add --ignore-checks");
     }
 }

@@ -6,7 +6,7 @@ using ControlPlane.Client;
 using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Setup;
 
@@ -31,7 +31,7 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         }
         catch (ApiException rejection) when (MemberApi.MayBeTemporary(rejection))
         {
-            throw new CommandException($"{host.Name} is not promoted yet: {rejection.Message}. Run this command again");
+            throw new UserException($"{host.Name} is not promoted yet: {rejection.Message}. Run this command again");
         }
     }
 
@@ -61,14 +61,14 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
             && own.Name == host.Name && own.PeerAddress == host.PeerAddress;
         if (own is not null && !isOfEarlierRun)
         {
-            throw new CommandException($"the cluster already has the server {own.Name} at {own.PeerAddress}. Choose "
+            throw new UserException($"the cluster already has the server {own.Name} at {own.PeerAddress}. Choose "
                 + "another --name or, if this host replaces it, run on a server: "
                 + $"controlplane member remove {own.Name}");
         }
 
         if (await cluster.Client.FindAsync<Node>(null, host.Name, stop) is not null)
         {
-            throw new CommandException($"the cluster already has the node {host.Name}. Choose another --name or, if "
+            throw new UserException($"the cluster already has the node {host.Name}. Choose another --name or, if "
                 + $"this host replaces it, run on a server: controlplane delete node {host.Name}");
         }
 

@@ -5,7 +5,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Hosting;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Setup;
 
@@ -70,7 +70,7 @@ internal static class SetupCommand
         var urls = new List<string>();
         foreach (var url in ClientConfig.ParseServers(text, "--join"))
         {
-            if (url.Scheme != Uri.UriSchemeHttps) throw new UsageException($"--join {url}: use https://");
+            if (url.Scheme != Uri.UriSchemeHttps) throw new InputException($"--join {url}: use https://");
             var hasPort = !url.IsDefaultPort
                 || url.OriginalString.TrimEnd('/').EndsWith(":443", StringComparison.Ordinal);
             urls.Add($"https://{url.Host}:{(hasPort ? url.Port : SetupState.ApiPort)}");
@@ -81,14 +81,14 @@ internal static class SetupCommand
 
     private static string? CheckName(string? name) =>
         name is not null && ObjectNames.Dns1123SubdomainProblem(name) is { } problem
-            ? throw new UsageException($"--name {name}: {problem}") : name;
+            ? throw new InputException($"--name {name}: {problem}") : name;
 
     private static FileStream Lock()
     {
-        if (!Environment.IsPrivilegedProcess) throw new CommandException("setting up a host needs root; use sudo");
+        if (!Environment.IsPrivilegedProcess) throw new UserException("setting up a host needs root; use sudo");
         if (!Systemctl.IsAvailable)
         {
-            throw new CommandException("this host does not run systemd; start `controlplane server` and "
+            throw new UserException("this host does not run systemd; start `controlplane server` and "
                 + "`controlplane agent` with its own init system");
         }
 
@@ -98,7 +98,7 @@ internal static class SetupCommand
         }
         catch (IOException) when (File.Exists(LockPath))
         {
-            throw new CommandException("another `controlplane setup` is running on this host; wait for it");
+            throw new UserException("another `controlplane setup` is running on this host; wait for it");
         }
     }
 }

@@ -6,17 +6,15 @@ using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Administration;
+using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
-using ControlPlane.Commands;
 using ControlPlane.Commands.Backups;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Tooling.Apps;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Setup;
 
@@ -26,7 +24,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     private const string VersionMarker = "+controlplane-";
 
     /// <summary>Checks that the cluster can spare this host's server, saves a snapshot and moves the leader.</summary>
-    /// <exception cref="CommandException">The restart would cost the quorum, or the binary is too old.</exception>
+    /// <exception cref="UserException">The restart would cost the quorum, or the binary is too old.</exception>
     public async Task PrepareRestartAsync(string name, bool isUpgrade, bool ignoresQuorum, CancellationToken stop)
     {
         MemberListing listing;
@@ -42,13 +40,13 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
 
         if (listing.VersionFloor > VersionLevel.Current)
         {
-            throw new CommandException($"this binary supports version level {VersionLevel.Current}, and cannot open "
+            throw new UserException($"this binary supports version level {VersionLevel.Current}, and cannot open "
                 + $"the data of a cluster whose floor is {listing.VersionFloor}; use a newer one");
         }
 
         if (listing.Members.FirstOrDefault(member => member.Role == "leader") is not { } leader) return;
         var problem = QuorumProblemOf(listing.Members, name);
-        if (problem is not null && !ignoresQuorum) throw new CommandException(problem);
+        if (problem is not null && !ignoresQuorum) throw new UserException(problem);
         if (isUpgrade)
         {
             // A rollback must not replace the snapshot from before the upgrade.
@@ -90,7 +88,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     {
         var key = new ResourceKey(DaemonSet.Resource, BuiltInIngress.Namespace, BuiltInIngress.Name);
         if (await cluster.Client.FindAsync(key, stop) is not { } proxy) return true;
-        var last = proxy.ToDocument().Text("spec", "template", "metadata", "annotations", AppRollout.RestartAnnotation);
+        var last = proxy.ToDocument().Text("spec", "template", "metadata", "annotations", AppVersion.RestartAnnotation);
         if (DateTimeOffset.TryParse(last, CultureInfo.InvariantCulture, out var at) && at > outdatedSince) return true;
         var path = $"/api/v1/nodes?labelSelector={Uri.EscapeDataString($"{BuiltInIngress.NodeLabel}=true")}";
         var nodes = JsonNode.Parse(await cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop));
@@ -103,7 +101,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         }
 
         var now = Timestamps.Format(TimeProvider.System.GetUtcNow());
-        var metadata = new JsonObject { ["annotations"] = new JsonObject { [AppRollout.RestartAnnotation] = now } };
+        var metadata = new JsonObject { ["annotations"] = new JsonObject { [AppVersion.RestartAnnotation] = now } };
         var spec = new JsonObject { ["template"] = new JsonObject { ["metadata"] = metadata } };
         await cluster.Client.MergePatchAsync(key, new JsonObject { ["spec"] = spec }, stop);
         terminal.Out.WriteLine("Restarting the ingress proxy, one node at a time");

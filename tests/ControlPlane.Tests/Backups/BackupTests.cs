@@ -8,7 +8,6 @@ using ControlPlane.Harness.Images;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 using ControlPlane.Tests.ApiServer;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
@@ -206,7 +205,7 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
         Rejects("AWS_ACCESS_KEY_ID", () => S3Location.Parse("s3://b", _ => null));
 
         static void Rejects(string text, Func<object?> parse) =>
-            Assert.Contains(text, Assert.Throws<UsageException>(parse).Message);
+            Assert.Contains(text, Assert.Throws<InputException>(parse).Message);
     }
 
     [Fact]

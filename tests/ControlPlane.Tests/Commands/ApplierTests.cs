@@ -2,11 +2,11 @@ using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.FieldManagement;
+using ControlPlane.Applying;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tests.Client.Http;
-using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Tests.Commands;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;
 
@@ -22,7 +22,7 @@ public sealed class ConfirmationTests
         var parsed = new Command("destroy") { confirmation.Option }.Parse(flags);
         var asking = confirmation.RequireAsync(parsed, "the data", TestContext.Current.CancellationToken);
         if (proceeds) await asking;
-        else await Assert.ThrowsAsync<CommandException>(() => asking);
+        else await Assert.ThrowsAsync<UserException>(() => asking);
         Assert.Equal(isTerminal && flags == "" ? "This deletes the data. Continue? [y/N] " : "", error.ToString());
     }
 }

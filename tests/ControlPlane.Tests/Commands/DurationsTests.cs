@@ -1,6 +1,7 @@
 using System.CommandLine;
+using ControlPlane.Api.Rules;
 using ControlPlane.Commands;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;
 
@@ -41,7 +42,7 @@ public sealed class DurationsTests
     [InlineData("40000d")]
     [InlineData("9999999999999999999999999999d")]
     public void Invalid_durations_are_rejected(string text) =>
-        Assert.Throws<UsageException>(() => Parse(text));
+        Assert.Throws<InputException>(() => Parse(text));
 
     [Theory]
     [InlineData("90", 90)]

@@ -4,9 +4,9 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
+using ControlPlane.Applying;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tests.InMemory;
-using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Tests.Commands;
 

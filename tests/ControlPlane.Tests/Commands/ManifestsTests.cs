@@ -1,7 +1,7 @@
 using System.Text;
+using ControlPlane.Applying;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;
 
@@ -56,7 +56,7 @@ public sealed class ManifestsTests
     [Fact]
     public async Task Files_without_objects_are_an_error()
     {
-        var error = await Assert.ThrowsAsync<CommandException>(() =>
+        var error = await Assert.ThrowsAsync<UserException>(() =>
             Manifests.ReadAsync(["-"], new StringReader("# nothing\n---\n"), CancellationToken.None));
         Assert.Contains("no objects in -", error.Message, StringComparison.Ordinal);
     }

@@ -1,4 +1,4 @@
-using ControlPlane.Commands;
+using ControlPlane.Cli;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;

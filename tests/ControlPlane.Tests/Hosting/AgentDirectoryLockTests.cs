@@ -1,5 +1,5 @@
 using ControlPlane.Hosting;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Hosting;
 
@@ -14,7 +14,7 @@ public sealed class AgentDirectoryLockTests
             using (AgentDirectoryLock.Acquire(directory.FullName))
             {
                 Assert.Contains("another agent is using",
-                    Assert.Throws<CommandException>(() => AgentDirectoryLock.Acquire(directory.FullName)).Message);
+                    Assert.Throws<UserException>(() => AgentDirectoryLock.Acquire(directory.FullName)).Message);
             }
 
             AgentDirectoryLock.Acquire(directory.FullName).Dispose();

@@ -4,9 +4,9 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Commands;
 using ControlPlane.Commands.Daemons;
 using ControlPlane.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Hosting;
 
@@ -44,7 +44,7 @@ public sealed class SettingsTests
         File.WriteAllText(file, "peer-lisen: 10.0.0.1:7000\n");
         try
         {
-            var rejection = Assert.Throws<CommandException>(() => Read(ServerFlags.Table, "--config", file));
+            var rejection = Assert.Throws<UserException>(() => Read(ServerFlags.Table, "--config", file));
             Assert.Contains("unknown setting \"peer-lisen\"", rejection.Message);
             Assert.Contains("peer-listen, ", rejection.Message);
         }
@@ -77,7 +77,7 @@ public sealed class SettingsTests
     [InlineData("--join s2=127.0.0.1:1", "--peer-listen is required with --join")]
     [InlineData("--quota 1Gi --etcd-servers http://127.0.0.1:1", "--quota has no effect with --etcd-servers")]
     public void An_invalid_server_setting_is_rejected_with_a_remedy(string line, string message) =>
-        Assert.StartsWith(message, Assert.Throws<UsageException>(() => ReadServer(line)).Message);
+        Assert.StartsWith(message, Assert.Throws<InputException>(() => ReadServer(line)).Message);
 
     [Fact]
     public void The_defaults_are_those_that_the_components_are_tested_with_and_conflict_with_nothing()

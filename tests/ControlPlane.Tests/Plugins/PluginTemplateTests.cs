@@ -1,7 +1,7 @@
 using ControlPlane.Api.Resources;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Plugins;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Plugins;
 
@@ -30,11 +30,11 @@ public sealed class PluginTemplateTests
     [InlineData("a--b")]
     [InlineData("9lives")]
     public void An_invalid_name_is_rejected(string name) =>
-        Assert.Contains("is not a valid name", Assert.Throws<UsageException>(() => PluginTemplate.For(name)).Message);
+        Assert.Contains("is not a valid name", Assert.Throws<InputException>(() => PluginTemplate.For(name)).Message);
 
     [Fact]
     public void A_built_in_kind_is_rejected() => Assert.Contains(
-        "Service already exists", Assert.Throws<UsageException>(() => PluginTemplate.For("service")).Message);
+        "Service already exists", Assert.Throws<InputException>(() => PluginTemplate.For("service")).Message);
 
     [Fact]
     public void The_package_is_unpacked_once_and_replaced_when_it_differs()

@@ -17,10 +17,10 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;
@@ -199,10 +199,10 @@ public sealed class JoiningTests : IAsyncLifetime
         var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
         Assert.Contains(
             "kubectl delete node taken",
-            (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "taken", token))).Message,
+            (await Assert.ThrowsAsync<UserException>(() => JoinAsync("a", "taken", token))).Message,
             StringComparison.Ordinal);
         Assert.Contains("node farm-00001 already exists",
-            (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "farm-*", token))).Message,
+            (await Assert.ThrowsAsync<UserException>(() => JoinAsync("a", "farm-*", token))).Message,
             StringComparison.Ordinal);
     }
 
@@ -213,7 +213,7 @@ public sealed class JoiningTests : IAsyncLifetime
             {"metadata":{"name":"disk"},"spec":{"attacher":"d","nodeName":"lost","source":{"persistentVolumeName":"v"}}}
             """u8.ToArray(), WriteQuery.Default, CancellationToken.None);
         var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
-        var rejection = await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "lost", token));
+        var rejection = await Assert.ThrowsAsync<UserException>(() => JoinAsync("a", "lost", token));
         Assert.Contains("kubectl delete volumeattachment disk", rejection.Message);
 
         await JoinAsync("b", "other", token);
@@ -237,11 +237,11 @@ public sealed class JoiningTests : IAsyncLifetime
         Directory.CreateDirectory(Path.Combine(_directory, "owner", "pods", pod.Uid));
         Directory.CreateDirectory(Path.Combine(_directory, "late", "pods", pod.Uid));
 
-        await Assert.ThrowsAsync<CommandException>(() => JoinAsync("stranger", "old", token));
+        await Assert.ThrowsAsync<UserException>(() => JoinAsync("stranger", "old", token));
         var joined = await JoinAsync("owner", "old", token);
         Assert.Contains("CN=system:node:old", joined.Config.ClientCertificate!().Subject);
         await PatchAsync(node, null, """{"metadata":{"annotations":{"controlplane.dev/agent-id":"a"}}}""");
-        await Assert.ThrowsAsync<CommandException>(() => JoinAsync("late", "old", token));
+        await Assert.ThrowsAsync<UserException>(() => JoinAsync("late", "old", token));
 
         Task PatchAsync(ResourceObject item, string? subresource, string patch) => client.PatchAsync(item.Key,
             subresource, PatchKind.Merge, Encoding.UTF8.GetBytes(patch), WriteQuery.Default, CancellationToken.None);
@@ -250,7 +250,7 @@ public sealed class JoiningTests : IAsyncLifetime
     [Fact]
     public void A_token_of_the_old_form_is_rejected_with_the_upgrade_steps() => Assert.Contains(
         "old, non-expiring format",
-        Assert.Throws<CommandException>(() => JoinToken.Parse($"{new string('a', 64)}.{new string('b', 32)}")).Message);
+        Assert.Throws<UserException>(() => JoinToken.Parse($"{new string('a', 64)}.{new string('b', 32)}")).Message);
 
     [Fact]
     public void The_kubeconfig_has_an_rsa_key_and_follows_the_port_and_the_certificate()
@@ -278,12 +278,12 @@ public sealed class JoiningTests : IAsyncLifetime
         var longer = $"{parts[0]}.{long.Parse(parts[1]) + 86_400}.{parts[2]}.{parts[3]}";
         Assert.Contains(
             "controlplane token create",
-            (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "n", longer))).Message,
+            (await Assert.ThrowsAsync<UserException>(() => JoinAsync("a", "n", longer))).Message,
             StringComparison.Ordinal);
         _time.Advance(TimeSpan.FromHours(1));
         Assert.Contains(
             "controlplane token create",
-            (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "n", token))).Message,
+            (await Assert.ThrowsAsync<UserException>(() => JoinAsync("a", "n", token))).Message,
             StringComparison.Ordinal);
     }
 

@@ -3,10 +3,10 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Replica.Hosting;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Security;
@@ -117,7 +117,7 @@ public sealed class PkiDirectoryTests : IDisposable
         Assert.True(!Verifies(pki, old) && Verifies(pki, pki.Admin) && pki.Dashboard.IdentityOf(session) is null);
         Assert.Equal((2, key.Id), (pki.Encryption.Keys.Count, pki.Encryption.Active!.Id));
         File.Delete(_scratch["pki/encryption.keys"]);
-        Assert.Contains($"key {key.Id}, which is not in", Assert.Throws<CommandException>(() => Open()).Message);
+        Assert.Contains($"key {key.Id}, which is not in", Assert.Throws<UserException>(() => Open()).Message);
     }
 
     [Fact]
@@ -127,7 +127,7 @@ public sealed class PkiDirectoryTests : IDisposable
         Assert.False(File.Exists(_scratch["pki/encryption.keys"]));
         Assert.Equal(File.ReadAllBytes(_scratch["elsewhere/keys"]), pki.ReadFiles()["encryption.keys"]);
         File.WriteAllText(_scratch["short"], "AAAA");
-        Assert.Contains("32 bytes", Assert.Throws<CommandException>(() => Open(keyFile: _scratch["short"])).Message);
+        Assert.Contains("32 bytes", Assert.Throws<UserException>(() => Open(keyFile: _scratch["short"])).Message);
     }
 
     [Fact]

@@ -10,10 +10,10 @@ using ControlPlane.ApiServer.Http;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Security;
@@ -130,7 +130,7 @@ public sealed class ServerJoiningTests : IAsyncLifetime
     {
         Assert.Equal(400, await CodeAsync(Admin, ServerJoinEndpoint.TokensPath, """{"lifetimeSeconds":3601}"""));
         var token = JoinToken.Parse(await CreateTokenAsync());
-        var plain = await Assert.ThrowsAsync<CommandException>(
+        var plain = await Assert.ThrowsAsync<UserException>(
             () => token.DiscoverAsync($"http://{_host.Addresses[0].Authority}", CancellationToken.None));
         Assert.Contains("without TLS", plain.Message);
         var foreign = PkiDirectory.OpenOrCreate(Path.Combine(_directory, "foreign"), [], _time);
@@ -166,6 +166,6 @@ public sealed class ServerJoiningTests : IAsyncLifetime
         var error = await Record.ExceptionAsync(
             async () => await ClusterKeys.FetchAsync(directory, host, await DiscoverAsync(token), default));
         Assert.Equal(error is null, PkiDirectory.ExistsIn(directory));
-        return error is null ? null : Assert.IsType<CommandException>(error).Message;
+        return error is null ? null : Assert.IsType<UserException>(error).Message;
     }
 }

@@ -3,12 +3,10 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Harness.Backends;
 using ControlPlane.Platform;
 using ControlPlane.Setup;
-using ControlPlane.Tooling.Messages;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Tests.Setup;
@@ -56,7 +54,7 @@ public sealed class ClusterStepTests : IAsyncLifetime
         }
         else
         {
-            var refusal = await Assert.ThrowsAsync<CommandException>(() => leaving);
+            var refusal = await Assert.ThrowsAsync<UserException>(() => leaving);
             Assert.StartsWith($"nothing was deleted, because a cannot leave the cluster: {reason}", refusal.Message);
         }
 

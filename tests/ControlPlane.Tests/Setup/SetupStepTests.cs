@@ -1,8 +1,8 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Setup;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Tests.Setup;
 
@@ -55,7 +55,7 @@ public sealed class SetupStepTests
     {
         Assert.Equal("https://10.0.0.1:6443,https://a:443,https://b:1",
             SetupCommand.CheckJoin("10.0.0.1, https://a:443/,b:1"));
-        Assert.Throws<UsageException>(() => SetupCommand.CheckJoin("http://10.0.0.1:6443"));
+        Assert.Throws<InputException>(() => SetupCommand.CheckJoin("http://10.0.0.1:6443"));
     }
 
     [Fact]

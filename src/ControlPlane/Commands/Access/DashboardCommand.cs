@@ -3,7 +3,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Access;
 
@@ -27,7 +27,7 @@ internal static class DashboardCommand
             var server = cluster.Connection.CurrentServer;
             if (response["link"]?.ToString() is not { } text)
             {
-                throw new CommandException(
+                throw new UserException(
                     $"{server.Authority} has no dashboard; start the server with --dashboard-listen HOST:PORT");
             }
 
@@ -48,7 +48,7 @@ internal static class DashboardCommand
     private static void Open(Uri link)
     {
         // The shell would also start a program, and the link comes from the server.
-        if (link.Scheme is not ("http" or "https")) throw new CommandException("the link is not an HTTP URL");
+        if (link.Scheme is not ("http" or "https")) throw new UserException("the link is not an HTTP URL");
         try
         {
             using var browser = Process.Start(OperatingSystem.IsWindows()
@@ -57,7 +57,7 @@ internal static class DashboardCommand
         }
         catch (Win32Exception missing)
         {
-            throw new CommandException($"cannot open a browser ({missing.Message}); open the link manually");
+            throw new UserException($"cannot open a browser ({missing.Message}); open the link manually");
         }
     }
 }

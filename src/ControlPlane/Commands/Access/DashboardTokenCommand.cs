@@ -1,6 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Access;
 
@@ -37,7 +37,7 @@ internal static class DashboardTokenCommand
             Validate(client, duration, parsed.GetValue(lifetime)!);
             if (parsed.GetValue(list) && parsed.GetValue(revoke))
             {
-                throw new UsageException("--list and --revoke cannot be combined; choose one");
+                throw new InputException("--list and --revoke cannot be combined; choose one");
             }
 
             using var cluster = options.Connect(parsed, terminal);
@@ -54,7 +54,7 @@ internal static class DashboardTokenCommand
             {
                 if (!await tokens.RevokeAsync(client, cancellationToken))
                 {
-                    throw new CommandException(
+                    throw new UserException(
                         $"no dashboard token \"{client}\" for {scope}; see `controlplane dashboard token --list`");
                 }
 
@@ -79,13 +79,13 @@ internal static class DashboardTokenCommand
         if (name.Length is 0 or > NameLengthMax || name[0] == '-' || name[^1] == '-'
             || !name.All(letter => letter is (>= 'a' and <= 'z') or (>= '0' and <= '9') or '-'))
         {
-            throw new UsageException($"NAME: \"{name}\" is invalid; use up to {NameLengthMax} lowercase letters, "
+            throw new InputException($"NAME: \"{name}\" is invalid; use up to {NameLengthMax} lowercase letters, "
                 + "digits and inner hyphens, such as wallboard");
         }
 
         if (lifetime < TimeSpan.FromMinutes(10) || lifetime > TimeSpan.FromHours(87600))
         {
-            throw new UsageException($"--ttl: {typedLifetime} is out of range; use a value from 10m to 87600h");
+            throw new InputException($"--ttl: {typedLifetime} is out of range; use a value from 10m to 87600h");
         }
     }
 }

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
 using ControlPlane.Client;
 
 namespace ControlPlane.Commands.Access;

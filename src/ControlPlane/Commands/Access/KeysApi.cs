@@ -4,7 +4,6 @@ using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 
@@ -34,7 +33,7 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
         }
         catch (ApiException missing) when (missing.Status.Code is 404 or 501)
         {
-            throw new CommandException("the server is too old for `controlplane keys`; upgrade all servers first");
+            throw new UserException("the server is too old for `controlplane keys`; upgrade all servers first");
         }
     }
 
@@ -71,7 +70,7 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
 
     public async Task RetireAsync(bool force, TimeSpan grace, TimeSpan timeout)
     {
-        if (grace > GraceMax) throw new UsageException("--grace is at most 24h; run the command later instead");
+        if (grace > GraceMax) throw new InputException("--grace is at most 24h; run the command later instead");
         var request = StepAfter(await WaitForServersAsync(force, timeout), force);
         await SendAsync("retire", request with { DryRun = true });
         await WaitAsync("nodes to switch to the new keys", status => force ? [] : status.PendingNodes, timeout,
@@ -103,7 +102,7 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
         var last = await Poll.UntilAsync(() => CallAsync<KeysStatus>("status", new()), IsDone,
             PollInterval, timeout, TimeProvider.System, cancellationToken);
         return pendingIn(last) is { Count: > 0 } left
-            ? throw new CommandException($"timed out {Describe(left)}. {remedy}") : last;
+            ? throw new UserException($"timed out {Describe(left)}. {remedy}") : last;
 
         bool IsDone(KeysStatus status)
         {

@@ -6,7 +6,6 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 
@@ -60,7 +59,7 @@ internal static class KeysCommand
         return WithAction(command, terminal, async (parsed, keys) =>
         {
             var path = parsed.GetValue(file)!;
-            if (path.Length == 0 || Path.Exists(path)) throw new UsageException($"\"{path}\" is not a new file");
+            if (path.Length == 0 || Path.Exists(path)) throw new InputException($"\"{path}\" is not a new file");
             var issued = await keys.CallAsync<AdminCredentials>("credentials", new());
             AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml("controlplane", issued.User, keys.Servers,
                 issued.Authorities, issued.Certificate, issued.Key));
@@ -101,7 +100,7 @@ internal static class KeysCommand
             if (new[] { file, serial, user, node }.Select(option => parsed.GetValue(option)).OfType<string>().ToList()
                 is not [{ Length: > 0 }])
             {
-                throw new UsageException("specify exactly one of --file, --serial, --user and --node");
+                throw new InputException("specify exactly one of --file, --serial, --user and --node");
             }
 
             var number = parsed.GetValue(file) is { } path ? SerialIn(path) : parsed.GetValue(serial);
@@ -129,14 +128,14 @@ internal static class KeysCommand
         try
         {
             using var certificate = text.Contains("-----BEGIN") ? X509Certificate2.CreateFromPem(text)
-                : KubeConfig.Load(path).Resolve().ClientCertificate?.Invoke() ?? throw new CommandException(
+                : KubeConfig.Load(path).Resolve().ClientCertificate?.Invoke() ?? throw new UserException(
                     $"{path} has no client certificate; revoke a user's token with `controlplane user revoke`");
             return certificate.Subject != certificate.Issuer ? certificate.SerialNumber
-                : throw new CommandException($"{path} is a CA; replace it with `controlplane keys rotate ca`");
+                : throw new UserException($"{path} is a CA; replace it with `controlplane keys rotate ca`");
         }
         catch (CryptographicException invalid)
         {
-            throw new CommandException($"--file {path}: {invalid.Message}");
+            throw new UserException($"--file {path}: {invalid.Message}");
         }
     }
 

@@ -4,9 +4,10 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Applying;
+using ControlPlane.Cli;
 using ControlPlane.Client;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Access;
 
@@ -19,12 +20,12 @@ internal sealed record OwnedAccount(Cluster Cluster, ResourceKey Key, string Lab
 
     public static ResourceDescriptor Rbac(string kind) => KindTable.Served.Get(new(RbacGroup, "v1", kind));
 
-    /// <exception cref="CommandException">Someone else created it, so it may have other permissions.</exception>
+    /// <exception cref="UserException">Someone else created it, so it may have other permissions.</exception>
     public async Task<bool> ExistsAsync(CancellationToken cancellationToken)
     {
         if (await Cluster.Client.FindAsync(Key, cancellationToken) is not { } account) return false;
         if (account.ToDocument().Text("metadata", "labels", Label) == Owner) return true;
-        throw new CommandException($"the ServiceAccount {Key.Namespace}/{Key.Name} was not created by this command; "
+        throw new UserException($"the ServiceAccount {Key.Namespace}/{Key.Name} was not created by this command; "
             + "choose another name, or delete it");
     }
 

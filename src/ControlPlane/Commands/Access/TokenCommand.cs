@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Access;
 
@@ -39,7 +39,7 @@ internal static class TokenCommand
             var isForServer = parsed.GetValue(role) == "server";
             if (isForServer && parsed.GetValue(node) is not null)
             {
-                throw new UsageException("--node is for a node's token; a server's is bound by its first use");
+                throw new InputException("--node is for a node's token; a server's is bound by its first use");
             }
 
             using var cluster = options.Connect(parsed, terminal);
@@ -48,7 +48,7 @@ internal static class TokenCommand
             if (parsed.GetValue(node) is { } name) body["node"] = name;
             var path = isForServer ? "server-tokens" : "join-tokens";
             var response = await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, path, body, cancellationToken)
-                .OrNullIfNotFound() ?? throw new CommandException("these servers issue no such token: they are of an "
+                .OrNullIfNotFound() ?? throw new UserException("these servers issue no such token: they are of an "
                     + "earlier release, or use an external etcd. Copy a server's pki/ to the new one instead");
             terminal.WriteSecret([$"{response["token"]}"]);
             terminal.Error.WriteLine($"valid until {response["expires"]}");

@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Access;
 
@@ -18,16 +18,16 @@ internal sealed class UserApi(ApiConnection connection)
     private const string RbacGroup = "rbac.authorization.k8s.io", Rbac = $"/apis/{RbacGroup}/v1";
     private const string Records = $"/api/v1/namespaces/{UserRecords.Namespace}/configmaps";
 
-    /// <exception cref="CommandException">The server has no RBAC.</exception>
+    /// <exception cref="UserException">The server has no RBAC.</exception>
     public Task RequireRbacAsync(CancellationToken cancellationToken) => GetAsync(Rbac, cancellationToken);
 
-    /// <exception cref="CommandException">The ClusterRole does not exist.</exception>
+    /// <exception cref="UserException">The ClusterRole does not exist.</exception>
     public async Task RequireRoleAsync(string role, CancellationToken cancellationToken)
     {
         var roles = (await GetAsync($"{Rbac}/clusterroles", cancellationToken))
             .Items("items").Select(item => item.Text("metadata", "name")).ToList();
         if (roles.Contains(role)) return;
-        throw new CommandException($"--role: no ClusterRole \"{role}\"{Hints.DidYouMean(role, roles)}; use view, "
+        throw new UserException($"--role: no ClusterRole \"{role}\"{Hints.DidYouMean(role, roles)}; use view, "
             + "edit, admin or another name from `controlplane get clusterroles`");
     }
 
@@ -166,7 +166,7 @@ internal sealed class UserApi(ApiConnection connection)
         }
         catch (ApiException missing) when (missing.IsNotFound && path.StartsWith(Rbac, StringComparison.Ordinal))
         {
-            throw new CommandException($"server {connection.CurrentServer.Authority} has no RBAC; upgrade it first");
+            throw new UserException($"server {connection.CurrentServer.Authority} has no RBAC; upgrade it first");
         }
     }
 

@@ -3,7 +3,6 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Access;
 
@@ -42,18 +41,18 @@ internal static class UserCommand
         {
             var user = parsed.GetValue(name)!;
             var roleName = parsed.GetValue(role)!;
-            if (UserRecords.NameError(user) is { } error) throw new UsageException($"user name \"{user}\" {error}");
+            if (UserRecords.NameError(user) is { } error) throw new InputException($"user name \"{user}\" {error}");
             var duration = lifetime.Get(parsed);
             var path = parsed.GetValue(output) ?? $"{user}.kubeconfig";
             if (parsed.GetValue(output) is not null && Path.Exists(path))
             {
-                throw new CommandException($"--output: {path} already exists; remove it or choose another file");
+                throw new UserException($"--output: {path} already exists; remove it or choose another file");
             }
 
             using var cluster = options.Connect(parsed, terminal);
             if (cluster.HasExplicitNamespace == parsed.GetValue(everywhere))
             {
-                throw new UsageException("choose where the role applies: either --namespace NS or --all-namespaces");
+                throw new InputException("choose where the role applies: either --namespace NS or --all-namespaces");
             }
 
             await AddAsync(cluster, user, roleName, duration, path, terminal, cancellationToken);
@@ -141,7 +140,7 @@ internal static class UserCommand
             var users = new UserApi(cluster.Connection);
             var wasRevoked = await users.DeleteRecordAsync(user, cancellationToken);
             var remaining = await users.UnbindAsync(user, cancellationToken);
-            if (!wasRevoked) throw new CommandException($"no user \"{user}\"; see `controlplane user list`");
+            if (!wasRevoked) throw new UserException($"no user \"{user}\"; see `controlplane user list`");
             terminal.Out.WriteLine($"user {user} revoked");
             foreach (var binding in remaining)
             {
@@ -172,7 +171,7 @@ internal static class UserCommand
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot write {path}: {failure.Message} Run this again with another --output.");
+            throw new UserException($"cannot write {path}: {failure.Message} Run this again with another --output.");
         }
     }
 }

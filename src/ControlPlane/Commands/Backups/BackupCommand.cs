@@ -6,7 +6,6 @@ using ControlPlane.Cli;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -33,7 +32,7 @@ internal static class BackupCommand
             var key = AgeKeys.NewPrivate();
             if (path.Length == 0 || Path.Exists(path))
             {
-                throw new CommandException($"\"{path}\" is not a new file; a key is never overwritten");
+                throw new UserException($"\"{path}\" is not a new file; a key is never overwritten");
             }
 
             var recipient = AgeKeys.FormatPublic(AgeKeys.PublicOf(key));
@@ -129,7 +128,7 @@ internal static class BackupCommand
             string[] parts = [BackupArchive.Registry, BackupArchive.Pki];
             if (parts.Select(part => Path.Combine(target.Data, part)).FirstOrDefault(Path.Exists) is { } existing)
             {
-                throw new CommandException($"{existing} exists: a restore never overwrites data; use another --data");
+                throw new UserException($"{existing} exists: a restore never overwrites data; use another --data");
             }
 
             var staging = Path.Combine(target.IsDryRun ? Path.GetTempPath() : target.Data, $"restore-{Guid.NewGuid()}");
@@ -171,7 +170,7 @@ internal static class BackupCommand
         {
             var problem = $"the backup has missing or corrupt blobs of {images}; push these images again after the "
                 + "restore, or use an older backup";
-            terminal.Error.WriteLine(target.IsDryRun ? throw new CommandException(problem) : $"warning: {problem}");
+            terminal.Error.WriteLine(target.IsDryRun ? throw new UserException(problem) : $"warning: {problem}");
         }
 
         return ExitCode.Success;
@@ -183,7 +182,7 @@ internal static class BackupCommand
         var name = Path.GetFileName(source);
         if (name.Length == 0 || Directory.Exists(source))
         {
-            throw new UsageException($"specify one of the backups that `controlplane backup list {source}` shows");
+            throw new InputException($"specify one of the backups that `controlplane backup list {source}` shows");
         }
 
         using var storage = new BackupLocation(name == source ? "." : source[..^name.Length]).Open();
@@ -195,7 +194,7 @@ internal static class BackupCommand
         }
         catch (InvalidDataException unusable)
         {
-            throw new CommandException($"cannot restore {source}: {unusable.Message}");
+            throw new UserException($"cannot restore {source}: {unusable.Message}");
         }
 
         async Task<long> ReadAsync()

@@ -11,7 +11,6 @@ using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -60,11 +59,11 @@ internal static class BackupSetupCommands
             void Change(BackupSetup setup)
             {
                 if (parsed.GetValue(location) is { } place) SetLocation(setup, place, terminal);
-                if (!setup.IsEnabled) throw new UsageException("specify a directory or s3://BUCKET/PREFIX");
+                if (!setup.IsEnabled) throw new InputException("specify a directory or s3://BUCKET/PREFIX");
                 foreach (var option in values)
                 {
                     if (parsed.GetValue(option) is not { } value) continue;
-                    if (value == "") throw new UsageException($"{option.Name} is empty; give a value, or omit it");
+                    if (value == "") throw new InputException($"{option.Name} is empty; give a value, or omit it");
                     setup[option.Name[2..]] = value == "default" ? null : value;
                 }
 
@@ -121,7 +120,7 @@ internal static class BackupSetupCommands
 
     private static void RequireEnabled(BackupSetup setup)
     {
-        if (!setup.IsEnabled) throw new CommandException("backups are not set up; run `controlplane backup setup`");
+        if (!setup.IsEnabled) throw new UserException("backups are not set up; run `controlplane backup setup`");
     }
 
     private static void SetLocation(BackupSetup setup, string place, Terminal terminal)
@@ -145,7 +144,7 @@ internal static class BackupSetupCommands
             HttpMethod.Get, $"{MemberApi.Root}members", cancellationToken: stop);
         var floor = AdministrationBodies.ReadResponse<MemberListing>(JsonNode.Parse(body)).VersionFloor;
         if (floor >= VersionFloorMin) return;
-        throw new CommandException(floor is null
+        throw new UserException(floor is null
             ? "this cluster runs on an external etcd; use `etcdctl snapshot save`, and --volume-backup-to for volumes"
             : $"the version floor is {floor}, so a server may ignore the setup; upgrade all servers, and run "
                 + $"`controlplane feature enable version-level-{VersionFloorMin}`");
@@ -167,7 +166,7 @@ internal static class BackupSetupCommands
         {
             var series = $"controlplane_server_setting{{flag=\"{flag.Name}\"}} ";
             if (!lines.Any(line => line.StartsWith(series, StringComparison.Ordinal) && line != $"{series}0")) continue;
-            throw new UsageException($"the setup overrides the servers' {flag.Flag}; give its value as {option}");
+            throw new InputException($"the setup overrides the servers' {flag.Flag}; give its value as {option}");
         }
     }
 
@@ -200,7 +199,7 @@ internal static class BackupSetupCommands
             var status = (await client.FindAsync(BackupScheduler.StatusKey, stop))?.ToDocument().Object("data");
             if (status.Text("lastSetup") != setup.Version) return null;
             return status.TextOrNull("lastError") is { } error
-                ? throw new CommandException($"{error}. The settings are stored, and the leader keeps using them")
+                ? throw new UserException($"{error}. The settings are stored, and the leader keeps using them")
                 : $"{setup[BackupSetup.Location]}/{status.Text("lastName")}";
         }
     }

@@ -1,7 +1,7 @@
 using System.CommandLine;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -60,8 +60,8 @@ internal sealed class RestoreOptions
         return all;
     }
 
-    /// <exception cref="UsageException">The member list is invalid or lacks this server.</exception>
-    /// <exception cref="CommandException">The store is not empty.</exception>
+    /// <exception cref="InputException">The member list is invalid or lacks this server.</exception>
+    /// <exception cref="UserException">The store is not empty.</exception>
     public RestoreTarget Read(ParseResult parsed)
     {
         try
@@ -73,7 +73,7 @@ internal sealed class RestoreOptions
             };
             if (target.Members.All(member => member.Name != target.Name))
             {
-                throw new UsageException($"--initial-cluster does not name this server, \"{target.Name}\"; "
+                throw new InputException($"--initial-cluster does not name this server, \"{target.Name}\"; "
                     + $"it names {string.Join(", ", target.Members.Select(member => member.Name))}");
             }
 
@@ -82,11 +82,11 @@ internal sealed class RestoreOptions
         }
         catch (FormatException wrong)
         {
-            throw new UsageException($"--initial-cluster: {wrong.Message}");
+            throw new InputException($"--initial-cluster: {wrong.Message}");
         }
         catch (UnusableDataDirectoryException full)
         {
-            throw new CommandException(full.Message);
+            throw new UserException(full.Message);
         }
     }
 }

@@ -6,8 +6,8 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Cli;
+using ControlPlane.Platform;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -155,11 +155,11 @@ internal static class SnapshotCommand
         }
         catch (InvalidDataException broken)
         {
-            throw new CommandException(broken.Message);
+            throw new UserException(broken.Message);
         }
         catch (Exception missing) when (missing is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot read {path}: {missing.Message}");
+            throw new UserException($"cannot read {path}: {missing.Message}");
         }
     }
 

@@ -2,7 +2,6 @@ using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -11,7 +10,7 @@ namespace ControlPlane.Commands.Backups;
 /// </summary>
 internal static class SnapshotDownload
 {
-    /// <exception cref="CommandException">
+    /// <exception cref="UserException">
     /// The download is incomplete or cannot be written. An existing file is left untouched.
     /// </exception>
     public static async Task<SnapshotReport> SaveAsync(
@@ -27,15 +26,15 @@ internal static class SnapshotDownload
         }
         catch (InvalidDataException cut)
         {
-            throw new CommandException($"the downloaded snapshot is incomplete; try again: {cut.Message}");
+            throw new UserException($"the downloaded snapshot is incomplete; try again: {cut.Message}");
         }
         catch (UnauthorizedAccessException rejected)
         {
-            throw new CommandException($"cannot write {path}: {rejected.Message}");
+            throw new UserException($"cannot write {path}: {rejected.Message}");
         }
         catch (DirectoryNotFoundException missing)
         {
-            throw new CommandException($"cannot write {path}: {missing.Message}");
+            throw new UserException($"cannot write {path}: {missing.Message}");
         }
         finally
         {

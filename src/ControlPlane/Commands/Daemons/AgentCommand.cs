@@ -13,7 +13,6 @@ using ControlPlane.Images.Registries;
 using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Commands.Daemons;
@@ -116,7 +115,7 @@ internal static class AgentCommand
         }
         catch (NodeNameTakenException taken)
         {
-            throw new CommandException(taken.Message);
+            throw new UserException(taken.Message);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
@@ -171,7 +170,7 @@ internal static class AgentCommand
 
         if (servers is null || token is null)
         {
-            throw new UsageException(NodeCredentials.ExpiryOf(directory, scope, TimeProvider.System)
+            throw new InputException(NodeCredentials.ExpiryOf(directory, scope, TimeProvider.System)
                 ?? $"{directory} has no certificate for node {scope} yet: specify --server URL and --token-file FILE "
                 + "(or the token in CONTROLPLANE_TOKEN). Create a token with `controlplane token create`.");
         }
@@ -179,7 +178,7 @@ internal static class AgentCommand
         var join = JoinToken.Parse(token.Trim());
         if (join.IsForServer)
         {
-            throw new CommandException("this token is for a server: give it to `controlplane setup`, or create one "
+            throw new UserException("this token is for a server: give it to `controlplane setup`, or create one "
                 + "for a node with `controlplane token create`");
         }
 
@@ -208,7 +207,7 @@ internal static class AgentCommand
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"--token-file {path}: {rejected.Message}");
+            throw new UserException($"--token-file {path}: {rejected.Message}");
         }
     }
 

@@ -4,17 +4,17 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Applying;
 using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Logging;
-using ControlPlane.Commands.Follow;
 using ControlPlane.Commands.Objects;
 using ControlPlane.Hosting;
+using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Commands.Daemons;
@@ -66,7 +66,7 @@ internal static class DevCommand
             var isDemo = result.GetValue(demo);
             if (result.GetValue(untilComplete) && paths.Length == 0 && !isDemo)
             {
-                throw new UsageException(
+                throw new InputException(
                     "--until-complete needs --apply FILE|DIR or --demo: there is nothing to wait for");
             }
 

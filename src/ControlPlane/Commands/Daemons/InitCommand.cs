@@ -2,7 +2,6 @@ using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Daemons;
 
@@ -54,7 +53,7 @@ internal static class InitCommand
     {
         if (PkiDirectory.ExistsIn(directory))
         {
-            throw new CommandException($"{directory} already contains a cluster identity; its certificates are renewed "
+            throw new UserException($"{directory} already contains a cluster identity; its certificates are renewed "
                 + "by the servers themselves. For a new cluster, choose another directory.");
         }
 

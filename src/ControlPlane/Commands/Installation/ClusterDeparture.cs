@@ -6,7 +6,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -23,7 +23,7 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
 
     /// <summary>Removes the member. Call it while the server runs, since the change may need its vote.</summary>
     /// <returns>Null if the cluster has nothing of this host, or ends with it.</returns>
-    /// <exception cref="CommandException">The removal would cost the cluster its quorum or an image.</exception>
+    /// <exception cref="UserException">The removal would cost the cluster its quorum or an image.</exception>
     public static async Task<ClusterDeparture?> BeginAsync(SetupState host, Terminal terminal, CancellationToken stop)
     {
         if (!host.HasCredentials && !host.IsRegistered) return null;
@@ -113,7 +113,7 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
         }
     }
 
-    private static CommandException Refusal(string server, string reason) => new(
+    private static UserException Refusal(string server, string reason) => new(
         $"nothing was deleted, because {server} cannot leave the cluster: {reason}",
         $"To delete its data anyway, add --data {SetupState.ServerDirectory}");
 }

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -41,7 +40,7 @@ internal static class InstallCommand
             var checkedLine = ArgumentNormalizer.Parse(name == "server" ? server : agent, given);
             if (checkedLine.Errors.Count > 0)
             {
-                throw new UsageException(
+                throw new InputException(
                     $"controlplane {name} {string.Join(' ', given)}: {checkedLine.Errors[0].Message}");
             }
 
@@ -59,7 +58,7 @@ internal static class InstallCommand
             }
             catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
             {
-                throw new CommandException($"cannot write {path}: {rejected.Message} Run this as root on a host "
+                throw new UserException($"cannot write {path}: {rejected.Message} Run this as root on a host "
                     + "with systemd, or use --print.");
             }
 

@@ -1,6 +1,6 @@
 using ControlPlane.Agent;
 using ControlPlane.Hosting;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -36,7 +36,7 @@ internal sealed class InstalledData(string path) : IDisposable
         || (File.Exists(Path.Combine(path, "pki", "ca.key")) && File.Exists(Path.Combine(path, "pki", "admin.crt")));
 
     /// <summary>Takes the locks of the agent and the store until disposed.</summary>
-    /// <exception cref="CommandException">A process is using the directory.</exception>
+    /// <exception cref="UserException">A process is using the directory.</exception>
     public void Lock()
     {
         foreach (var name in (string[])["lock", "store/lock", "agent/lock"])
@@ -48,7 +48,7 @@ internal sealed class InstalledData(string path) : IDisposable
             }
             catch (IOException)
             {
-                throw new CommandException($"a server or agent is using {path}; stop it and run this command again");
+                throw new UserException($"a server or agent is using {path}; stop it and run this command again");
             }
         }
     }

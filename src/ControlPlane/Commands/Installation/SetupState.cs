@@ -5,7 +5,6 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -60,7 +59,7 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     public bool IsRegistered => IsServer ? Peers is not null || Server is not null || HasStore : HasNodeCertificate;
 
     /// <summary>Returns null if <c>setup</c> has not run on this host.</summary>
-    /// <exception cref="CommandException">The file is damaged.</exception>
+    /// <exception cref="UserException">The file is damaged.</exception>
     public static SetupState? Find()
     {
         if (!Exists) return null;
@@ -79,7 +78,7 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
         }
         catch (Exception damaged) when (damaged is JsonException or FormatException or InvalidOperationException)
         {
-            throw new CommandException($"{FilePath} is damaged: {damaged.Message} Correct it, or restore it");
+            throw new UserException($"{FilePath} is damaged: {damaged.Message} Correct it, or restore it");
         }
     }
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -13,7 +13,7 @@ internal static class Systemctl
     public static bool IsAvailable => Directory.Exists("/run/systemd/system");
 
     /// <summary>Does nothing without systemd, where no unit is running. Not canceled, as systemd would go on.</summary>
-    /// <exception cref="CommandException">It failed. The details have its output.</exception>
+    /// <exception cref="UserException">It failed. The details have its output.</exception>
     public static async Task RunAsync(params string[] arguments)
     {
         if (IsAvailable) await ReadAsync(arguments, CancellationToken.None);
@@ -31,7 +31,7 @@ internal static class Systemctl
             var words = jobs.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries);
             return words is [_, "shutdown.target", "start", ..];
         }
-        catch (Exception failure) when (failure is CommandException or OperationCanceledException)
+        catch (Exception failure) when (failure is UserException or OperationCanceledException)
         {
             return false;
         }

@@ -2,7 +2,7 @@ using System.CommandLine;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
 using ControlPlane.Hosting;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -36,7 +36,7 @@ internal static class UninstallCommand
             """) { data, delete, runtime, confirmation.Option };
         command.SetAction(async (parsed, stop) =>
         {
-            if (parsed.GetValue(data) == "") throw new UsageException("--data is empty; name a directory");
+            if (parsed.GetValue(data) == "") throw new InputException("--data is empty; name a directory");
             var (units, paths) = Select([agent, server], parsed.GetValue(data));
             var socket = (parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime) is { } chosen
                 ? AgentFlags.Runtime.Parse(chosen).Socket : null;
@@ -81,7 +81,7 @@ internal static class UninstallCommand
         var hasSetup = only is null && SetupState.Exists;
         if (units.Count > 0 || hasSetup)
         {
-            if (!Environment.IsPrivilegedProcess) throw new CommandException("removing units needs root; use sudo");
+            if (!Environment.IsPrivilegedProcess) throw new UserException("removing units needs root; use sudo");
             string[] ofSetup = hasSetup ? [SetupState.AgentDirectory, SetupState.ServerDirectory] : [];
             var ofUnits = units.Select(unit => unit.Data).OfType<string>();
             return (units, [.. ofUnits.Union(ofSetup.Where(Directory.Exists))]);
@@ -89,12 +89,12 @@ internal static class UninstallCommand
 
         if (only is null)
         {
-            throw new CommandException("this host has no controlplane-server or controlplane-agent unit; for a "
+            throw new UserException("this host has no controlplane-server or controlplane-agent unit; for a "
                 + "process that was started in another way, name its directory with --data");
         }
 
         using var directory = new InstalledData(only);
-        return directory.IsRecognized ? ([], [only]) : throw new CommandException($"--data {data}: not a data "
+        return directory.IsRecognized ? ([], [only]) : throw new UserException($"--data {data}: not a data "
             + "directory that this user can read; give the --data of the server or agent, and run as the same user");
     }
 

@@ -8,7 +8,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Membership;
 
@@ -118,7 +118,7 @@ internal static class FeatureCommand
             var isDryRun = parsed.GetValue(dryRun);
             var feature = FindFeature(name);
             var releaseSwitch = ReleaseSwitch.All.FirstOrDefault(one => one.Release.Name == name);
-            var release = feature?.Release ?? releaseSwitch?.Release ?? throw new UsageException(
+            var release = feature?.Release ?? releaseSwitch?.Release ?? throw new InputException(
                 $"unknown feature \"{name}\"; use a release ({ReleaseNames}), or one of {FeatureNames}");
 
             using var cluster = options.Connect(parsed, terminal);
@@ -153,7 +153,7 @@ internal static class FeatureCommand
         {
             var name = parsed.GetValue(argument)!;
             var feature = FindFeature(name)
-                ?? throw new UsageException($"unknown feature \"{name}\"; use one of {FeatureNames}");
+                ?? throw new InputException($"unknown feature \"{name}\"; use one of {FeatureNames}");
             using var cluster = options.Connect(parsed, terminal);
             var switches = await SetAsync(cluster.Client, name, "false", cancellationToken);
             terminal.Out.WriteLine(feature.IsEnabledIn(switches)
@@ -167,7 +167,7 @@ internal static class FeatureCommand
     private static ClusterFeature? FindFeature(string name) =>
         ClusterFeature.All.FirstOrDefault(feature => feature.Name == name);
 
-    /// <exception cref="CommandException">Some server may not know the release's features.</exception>
+    /// <exception cref="UserException">Some server may not know the release's features.</exception>
     private static async Task RequireSupportAsync(
         string name, ProductRelease release, Cluster cluster, Terminal terminal, CancellationToken cancellationToken)
     {
@@ -178,13 +178,13 @@ internal static class FeatureCommand
         }
         catch (ApiException forbidden) when (forbidden.Status.Code == 403)
         {
-            throw new CommandException($"cannot enable {name}; ask an administrator to run this command",
+            throw new UserException($"cannot enable {name}; ask an administrator to run this command",
                 $"listing the servers failed: {forbidden.Message}");
         }
 
         if (FeatureSupport.FindProblem(servers, release) is { } problem)
         {
-            throw new CommandException($"cannot enable {name}: {problem}");
+            throw new UserException($"cannot enable {name}: {problem}");
         }
     }
 

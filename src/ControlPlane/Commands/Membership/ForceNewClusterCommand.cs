@@ -1,9 +1,9 @@
 using System.CommandLine;
 using ControlPlane.Cli;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Security;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Membership;
 
@@ -52,7 +52,7 @@ internal static class ForceNewClusterCommand
         {
             if (!parsed.GetValue(accept))
             {
-                throw new UsageException(
+                throw new InputException(
                     "this creates a new cluster from one server's data: writes stored only on the lost servers are "
                         + "discarded, and if those servers return there will be two clusters. " +
                     "Use it only if quorum cannot be restored, and on the survivor with the highest log index. "
@@ -70,7 +70,7 @@ internal static class ForceNewClusterCommand
             }
             catch (UnusableDataDirectoryException rejected)
             {
-                throw new CommandException(rejected.Message);
+                throw new UserException(rejected.Message);
             }
         });
         return command;

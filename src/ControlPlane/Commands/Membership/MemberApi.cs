@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Membership;
 
@@ -24,7 +24,7 @@ internal static class MemberApi
         ReadOnlyMemory<byte>? bytes = body is null ? null : Encoding.UTF8.GetBytes(body.ToJsonString());
         var response = await ProgressIndicator.ShowAsync(terminal, "contacting the servers",
             cluster.Connection.FetchAsync(method, Root + path, bytes, cancellationToken: cancellationToken));
-        return JsonNode.Parse(response) as JsonObject ?? throw new CommandException(
+        return JsonNode.Parse(response) as JsonObject ?? throw new UserException(
             "unexpected response from the server; check that the client and server versions match");
     }
 

@@ -10,7 +10,6 @@ using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Platform;
 using ControlPlane.Server.Notifications;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Membership;
 
@@ -108,12 +107,12 @@ internal static class NotifyCommand
         // The error leaves the value out, because a nearly correct URL is still a credential.
         if (NotificationTarget.ParseUrl(url) is null)
         {
-            throw new UsageException("URL must start with https:// or http://; copy the incoming webhook's whole URL");
+            throw new InputException("URL must start with https:// or http://; copy the incoming webhook's whole URL");
         }
 
         if (name.Length > NameLengthMax)
         {
-            throw new UsageException($"--name has {name.Length} characters; use at most {NameLengthMax}");
+            throw new InputException($"--name has {name.Length} characters; use at most {NameLengthMax}");
         }
 
         return new()
@@ -144,12 +143,12 @@ internal static class NotifyCommand
     {
         if (status is null)
         {
-            throw new CommandException("the webhook is set, but the leader has not posted to it; the servers must run "
+            throw new UserException("the webhook is set, but the leader has not posted to it; the servers must run "
                 + "0.4 or later, which `controlplane member list` shows");
         }
 
         return status.GetValueOrDefault(NotificationStatus.ErrorKey) is { Length: > 0 } error
-            ? throw new CommandException($"{error}; the leader keeps trying. Set another URL, or allow the servers to "
+            ? throw new UserException($"{error}; the leader keeps trying. Set another URL, or allow the servers to "
                 + "reach this one")
             : status;
     }

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using ControlPlane.Api.Errors;
+using ControlPlane.Applying;
 using ControlPlane.Cli;
-using ControlPlane.Commands.Follow;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Cli.Follow;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -54,13 +54,13 @@ internal static class ApplyCommand
             string[] paths = [.. parsed.GetValue(files)!, .. parsed.GetValue(plain)!];
             if (paths.Length == 0)
             {
-                throw new UsageException("nothing to apply: specify a file, a directory, or - for standard input");
+                throw new InputException("nothing to apply: specify a file, a directory, or - for standard input");
             }
 
             var mode = new ApplyMode(parsed.GetValue(serverSide), parsed.GetValue(force), parsed.GetValue(manager));
             if (mode is { ForceConflicts: true, IsServerSide: false })
             {
-                throw new UsageException("--force-conflicts applies only to server-side apply: add --server-side");
+                throw new InputException("--force-conflicts applies only to server-side apply: add --server-side");
             }
 
             var manifests = await Manifests.ReadAsync(paths, terminal.In, cancellationToken);

@@ -8,9 +8,8 @@ using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Cli;
-using ControlPlane.Commands.Follow;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -24,13 +23,13 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
     {
         if (!TimeZones.TryFind(workflow.Spec.TimeZone, out var zone))
         {
-            throw new CommandException($"this host lacks the time zone {workflow.Spec.TimeZone}; install tzdata");
+            throw new UserException($"this host lacks the time zone {workflow.Spec.TimeZone}; install tzdata");
         }
 
         if ((workflow with { Spec = workflow.Spec with { Suspend = false } }).CreateClock() is not { } clock
             || workflow.Spec.Schedule!.Contains("@every"))
         {
-            throw new CommandException(
+            throw new UserException(
                 $"workflow {workflow.Metadata.Name} has no fixed slots; set spec.schedule to a cron expression");
         }
 
@@ -40,13 +39,13 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
             .Take(SlotsMax + 1).ToList();
         return slots.Count switch
         {
-            0 => throw new CommandException($"the schedule has no past slot from {from} to {to}; change the range"),
-            > SlotsMax => throw new CommandException($"{from} to {to} has more than {SlotsMax} slots; split the range"),
+            0 => throw new UserException($"the schedule has no past slot from {from} to {to}; change the range"),
+            > SlotsMax => throw new UserException($"{from} to {to} has more than {SlotsMax} slots; split the range"),
             _ => slots,
         };
     }
 
-    /// <exception cref="CommandException">A run failed. The other slots have still run.</exception>
+    /// <exception cref="UserException">A run failed. The other slots have still run.</exception>
     public async Task RunAsync(List<DateTimeOffset> slots, int parallelism, CancellationToken cancellationToken)
     {
         var failedCount = 0;
@@ -62,7 +61,7 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
             if (run.Status.Phase == WorkflowPhase.Failed) Interlocked.Increment(ref failedCount);
         });
         if (failedCount == 0) return;
-        throw new CommandException($"{failedCount} of {slots.Count} runs failed; retry each with: "
+        throw new UserException($"{failedCount} of {slots.Count} runs failed; retry each with: "
             + $"controlplane workflow retry -n {workflow.Metadata.Namespace} RUN");
     }
 
@@ -82,7 +81,7 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
             var run = await client.GetAsync(key, cancellationToken);
             return JsonNode.DeepEquals(run.ToDocument().At("spec", "parameters"), document.At("spec", "parameters"))
                 ? (run, "exists")
-                : throw new CommandException($"run {key.Name} exists with other parameters; to repeat its slot, run: "
+                : throw new UserException($"run {key.Name} exists with other parameters; to repeat its slot, run: "
                     + $"controlplane delete workflowrun -n {key.Namespace} {key.Name}");
         }
     }
@@ -103,6 +102,6 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
         string[] formats = ["yyyy-MM-dd'T'HH:mm:ss'Z'", "yyyy-MM-dd'T'HH:mm:sszzz"];
         return DateTimeOffset.TryParseExact(text, formats, culture, DateTimeStyles.AssumeUniversal, out var time)
             && time.Year >= 1970 ? time
-            : throw new UsageException($"{flag} \"{text}\" is invalid; write 2026-01-31 or 2026-01-31T06:00:00Z");
+            : throw new InputException($"{flag} \"{text}\" is invalid; write 2026-01-31 or 2026-01-31T06:00:00Z");
     }
 }

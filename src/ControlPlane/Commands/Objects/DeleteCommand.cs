@@ -3,9 +3,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
+using ControlPlane.Applying;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -58,14 +58,14 @@ internal static class DeleteCommand
         {
             if (parsed.GetValue(grace) is < 0 and var seconds)
             {
-                throw new UsageException($"--grace-period: {seconds} is invalid; must be 0 or more");
+                throw new InputException($"--grace-period: {seconds} is invalid; must be 0 or more");
             }
 
             var paths = parsed.GetValue(files) ?? [];
             var arguments = parsed.GetValue(what) ?? [];
             if (paths.Length > 0 == arguments.Length > 0)
             {
-                throw new UsageException("specify what to delete: either RESOURCE NAME or -f FILE");
+                throw new InputException("specify what to delete: either RESOURCE NAME or -f FILE");
             }
 
             using var cluster = options.Connect(parsed, terminal);
@@ -188,7 +188,7 @@ internal static class DeleteCommand
         {
             if (manifest.Name.Length == 0)
             {
-                throw new CommandException(
+                throw new UserException(
                     $"{manifest.Location}: metadata.name is missing; delete needs the object's name");
             }
 
@@ -208,12 +208,12 @@ internal static class DeleteCommand
             var @namespace = resource.IsNamespaced ? cluster.Namespace : null;
             if (names.Count > 0 && (labels is not null || all))
             {
-                throw new UsageException("cannot specify both a name and a selector; omit one");
+                throw new InputException("cannot specify both a name and a selector; omit one");
             }
 
             if (names.Count == 0 && labels is null && !all)
             {
-                throw new UsageException($"specify which {resource.Plural}: a name, -l LABELS or --all");
+                throw new InputException($"specify which {resource.Plural}: a name, -l LABELS or --all");
             }
 
             targets.AddRange(names.Select(name => new ResourceKey(resource, @namespace, name)));

@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
-using ControlPlane.Commands.Follow;
+using ControlPlane.Cli.Follow;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -4,8 +4,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Rules;
+using ControlPlane.Cli;
 using ControlPlane.Platform;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Objects;
 

@@ -8,8 +8,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client.Http;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -70,12 +69,12 @@ internal static class GetCommand
             if (arguments.Any(argument => argument.Names.Count > 0)
                 && (query.LabelSelector ?? query.FieldSelector) is not null)
             {
-                throw new UsageException("cannot specify both a name and a selector; omit one");
+                throw new InputException("cannot specify both a name and a selector; omit one");
             }
 
             if (arguments.Any(argument => argument.Names.Count > 0) && parsed.GetValue(allNamespaces))
             {
-                throw new UsageException("cannot get an object by name across all namespaces; omit -A");
+                throw new InputException("cannot get an object by name across all namespaces; omit -A");
             }
 
             if (!parsed.GetValue(watch))
@@ -87,7 +86,7 @@ internal static class GetCommand
 
             if (arguments.Count != 1 || arguments[0].Names.Count > 1)
             {
-                throw new UsageException("-w supports only one kind or one object");
+                throw new InputException("-w supports only one kind or one object");
             }
 
             return await GetWatch.RunAsync(cluster, arguments[0], query, format, terminal, cancellationToken);

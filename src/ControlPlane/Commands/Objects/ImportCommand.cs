@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Importing;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -39,7 +39,7 @@ internal static class ImportCommand
 
             terminal.WriteYaml(manifests);
             foreach (var warning in importer.Warnings.Distinct()) Report("warning", warning);
-            return manifests.Count > 0 ? ExitCode.Success : throw new CommandException(
+            return manifests.Count > 0 ? ExitCode.Success : throw new UserException(
                 $"found no app, job or service in {string.Join(", ", parsed.GetValue(paths)!)}");
         });
         return command;

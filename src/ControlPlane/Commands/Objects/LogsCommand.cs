@@ -8,10 +8,9 @@ using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Client.Http;
-using ControlPlane.Commands.Follow;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -51,7 +50,7 @@ internal static class LogsCommand
         {
             if (parsed.GetValue(tail) is < 0 and not -1)
             {
-                throw new UsageException($"--tail: {parsed.GetValue(tail)} is invalid; must be 0 or more");
+                throw new InputException($"--tail: {parsed.GetValue(tail)} is invalid; must be 0 or more");
             }
 
             var query = new LogQuery(
@@ -85,7 +84,7 @@ internal static class LogsCommand
         var pods = await PodsOf(cluster, owner, cancellationToken);
         if (pods.Count == 0)
         {
-            throw new CommandException($"{ObjectLabel.Of(owner)} has no pods yet; see why with: controlplane "
+            throw new UserException($"{ObjectLabel.Of(owner)} has no pods yet; see why with: controlplane "
                 + $"describe {ObjectLabel.Of(owner)}");
         }
 
@@ -107,7 +106,7 @@ internal static class LogsCommand
             .Where(one => one is { Job: not null, Phase: not WorkflowPhase.Pending })
             .OrderBy(one => (one.Phase == WorkflowPhase.Failed, one.Phase == WorkflowPhase.Running, one.StartTime))
             .LastOrDefault()
-            ?? throw new CommandException($"{ObjectLabel.Of(run)} has not started a step yet; see why with: "
+            ?? throw new UserException($"{ObjectLabel.Of(run)} has not started a step yet; see why with: "
                 + $"controlplane describe {ObjectLabel.Of(run)}");
         return cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, step.Job!), cancellationToken);
     }
@@ -118,7 +117,7 @@ internal static class LogsCommand
         var jobs = (await cluster.Client.ListAsync(Job.Resource, new(cluster.Namespace), cancellationToken)).Items;
         return jobs.Where(job => job.As<Job>().Metadata.ControllerRef?.Uid == cronJob.Uid)
             .MaxBy(job => job.As<Job>().Metadata.CreationTimestamp)
-            ?? throw new CommandException(
+            ?? throw new UserException(
                 $"{ObjectLabel.Of(cronJob)} has not run yet; its schedule is {cronJob.As<CronJob>().Spec.Schedule}");
     }
 
@@ -127,7 +126,7 @@ internal static class LogsCommand
     {
         // Every workload kind has its pod selector in spec.selector.
         var labels = owner.ToDocument()["spec"]?["selector"]?["matchLabels"] as JsonObject
-            ?? throw new CommandException($"{ObjectLabel.Of(owner)} does not select pods; specify a pod name instead");
+            ?? throw new UserException($"{ObjectLabel.Of(owner)} does not select pods; specify a pod name instead");
         var selector = string.Join(',', labels.Select(label => $"{label.Key}={label.Value}"));
         return (await cluster.Client.ListAsync(
             Pod.Resource, new(cluster.Namespace, selector), cancellationToken)).Items;

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Cli;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -11,14 +12,14 @@ internal sealed record ResourceArgument(ResourceDescriptor Resource, IReadOnlyLi
 /// <summary>Parses the arguments that name resources and objects.</summary>
 internal static class ResourceArguments
 {
-    /// <exception cref="UsageException">There are no arguments, or they mix forms.</exception>
-    /// <exception cref="CommandException">The server has no such resource.</exception>
+    /// <exception cref="InputException">There are no arguments, or they mix forms.</exception>
+    /// <exception cref="UserException">The server has no such resource.</exception>
     public static async Task<IReadOnlyList<ResourceArgument>> ParseAsync(
         IReadOnlyList<string> arguments, Cluster cluster, CancellationToken cancellationToken)
     {
         if (arguments.Count == 0)
         {
-            throw new UsageException(
+            throw new InputException(
                 "specify a resource such as pods, jobs or nodes, and optionally a name, for example: job/pi");
         }
 
@@ -29,7 +30,7 @@ internal static class ResourceArguments
             {
                 if (argument.Split('/') is not [{ Length: > 0 } type, { Length: > 0 } name])
                 {
-                    throw new UsageException($"\"{argument}\" should have the form RESOURCE/NAME, as in job/pi");
+                    throw new InputException($"\"{argument}\" should have the form RESOURCE/NAME, as in job/pi");
                 }
 
                 found.Add(new(await cluster.ResourceAsync(type, cancellationToken), [name]));
@@ -41,7 +42,7 @@ internal static class ResourceArguments
         var names = arguments.Skip(1).ToList();
         if (names.FirstOrDefault(name => name.Contains('/')) is { } mixed)
         {
-            throw new UsageException($"\"{mixed}\": use either RESOURCE NAME... or RESOURCE/NAME..., not both");
+            throw new InputException($"\"{mixed}\": use either RESOURCE NAME... or RESOURCE/NAME..., not both");
         }
 
         foreach (var type in arguments[0].Split(',', StringSplitOptions.RemoveEmptyEntries))

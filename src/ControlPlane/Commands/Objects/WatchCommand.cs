@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -44,7 +44,7 @@ internal static class WatchCommand
             var arguments = await ResourceArguments.ParseAsync(parsed.GetValue(what)!, cluster, cancellationToken);
             if (arguments.Count != 1 || arguments[0].Names.Count > 1)
             {
-                throw new UsageException("watch supports only one kind or one object");
+                throw new InputException("watch supports only one kind or one object");
             }
 
             var resource = arguments[0].Resource;

@@ -5,10 +5,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Client;
-using ControlPlane.Commands.Follow;
-using ControlPlane.Tooling.Applying;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
 
@@ -70,7 +69,7 @@ internal static class WorkflowCommand
             var run = (await cluster.Client.GetAsync(key, cancellationToken)).As<WorkflowRun>();
             if (run is not { IsFinished: true, Status.Phase: WorkflowPhase.Failed })
             {
-                throw new CommandException(run.IsFinished
+                throw new UserException(run.IsFinished
                     ? $"run {key.Name} has no failed step; start a new run with: controlplane workflow run"
                     : $"run {key.Name} has not finished; retry it once it has failed");
             }
@@ -96,7 +95,7 @@ internal static class WorkflowCommand
             var run = (await cluster.Client.GetAsync(key, cancellationToken)).As<WorkflowRun>();
             if (run is { IsFinished: true, IsStopped: false })
             {
-                throw new CommandException($"run {key.Name} has already finished; see: controlplane get workflowruns");
+                throw new UserException($"run {key.Name} has already finished; see: controlplane get workflowruns");
             }
 
             var patch = new JsonObject { ["spec"] = new JsonObject { ["stoppedAttempt"] = run.Spec.Attempt } };
@@ -129,7 +128,7 @@ internal static class WorkflowCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var width = parsed.GetValue(parallelism);
-            if (width is < 1 or > 50) throw new UsageException($"--parallelism is {width}; use 1 to 50");
+            if (width is < 1 or > 50) throw new InputException($"--parallelism is {width}; use 1 to 50");
             using var cluster = options.Connect(parsed, terminal);
             var found = await cluster.Client.GetAsync(
                 KeyOf(cluster, Workflow.Resource, parsed.GetValue(name)!), cancellationToken);
@@ -162,12 +161,12 @@ internal static class WorkflowCommand
         {
             if (assignment.Split('=', 2) is not [var name, var value])
             {
-                throw new UsageException($"--parameter \"{assignment}\" has no value; write NAME=VALUE");
+                throw new InputException($"--parameter \"{assignment}\" has no value; write NAME=VALUE");
             }
 
             if (values?.ContainsKey(name) != true)
             {
-                throw new CommandException($"workflow {workflow.Metadata.Name} has no parameter \"{name}\"; "
+                throw new UserException($"workflow {workflow.Metadata.Name} has no parameter \"{name}\"; "
                     + (values is null ? "set spec.parameters" : $"use: {string.Join(", ", values.Keys.Order())}"));
             }
 
@@ -200,7 +199,7 @@ internal static class WorkflowCommand
     // Also accepts KIND/NAME, which these commands print.
     private static ResourceKey KeyOf(Cluster cluster, ResourceDescriptor resource, string name) =>
         name.Split('/')[^1] is [_, ..] bare ? new(resource, cluster.Namespace, bare)
-            : throw new UsageException($"the name is empty; list the names with: controlplane get {resource.Plural}");
+            : throw new InputException($"the name is empty; list the names with: controlplane get {resource.Plural}");
 
     private static byte[] Encode(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 }

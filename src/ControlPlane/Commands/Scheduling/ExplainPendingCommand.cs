@@ -4,7 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Scheduling;
 
@@ -47,7 +47,7 @@ internal static class ExplainPendingCommand
             var wanted = parsed.GetValue(names) ?? [];
             if (wanted.FirstOrDefault(name => pods.All(pod => pod.Metadata.Name != name)) is { } missing)
             {
-                throw new CommandException($"pod \"{missing}\" not found "
+                throw new UserException($"pod \"{missing}\" not found "
                     + (isAllNamespaces ? "in any namespace" : $"in namespace {cluster.Namespace}"));
             }
 

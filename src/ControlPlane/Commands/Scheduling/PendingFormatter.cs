@@ -2,9 +2,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Tooling.Messages;
 
 namespace ControlPlane.Commands.Scheduling;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Api.Resources;
+using ControlPlane.Applying;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Applying;
 
 namespace ControlPlane.Commands.Scheduling;
 

@@ -7,7 +7,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Sizing;
 using ControlPlane.Commands.Objects;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Scheduling;
 
@@ -74,7 +74,7 @@ internal static class RecommendCommand
         }
         catch (ApiException absent) when (absent.Status.Code == 404)
         {
-            throw new CommandException("the server has no usage history; upgrade the servers and agents to 0.3");
+            throw new UserException("the server has no usage history; upgrade the servers and agents to 0.3");
         }
     }
 
@@ -87,7 +87,7 @@ internal static class RecommendCommand
             : [.. Recommender.Kinds.Select(kind => new ResourceArgument(kind, []))])
         {
             var kind = Recommender.Kinds.FirstOrDefault(one => one.QualifiedName == typed.QualifiedName)
-                ?? throw new UsageException($"there are no recommendations for {typed.Plural}; use one of "
+                ?? throw new InputException($"there are no recommendations for {typed.Plural}; use one of "
                     + string.Join(", ", Recommender.Kinds.Select(one => one.Plural)));
             if (names.Count == 0)
             {
@@ -97,7 +97,7 @@ internal static class RecommendCommand
 
             foreach (var name in names)
             {
-                if (place is null) throw new UsageException($"\"{name}\" needs a namespace; use -n instead of -A");
+                if (place is null) throw new InputException($"\"{name}\" needs a namespace; use -n instead of -A");
                 found.Add(await cluster.Client.GetAsync(new(kind, place, name), cancellationToken));
             }
         }

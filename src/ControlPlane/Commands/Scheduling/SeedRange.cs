@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Scheduling;
 
@@ -10,7 +10,7 @@ internal static class SeedRange
     private const int CountMax = 10_000;
 
     /// <summary>Parses <c>42</c> or <c>42-51</c>.</summary>
-    /// <exception cref="UsageException">The value has neither form.</exception>
+    /// <exception cref="InputException">The value has neither form.</exception>
     public static ImmutableArray<int> Parse(string text)
     {
         var ends = text.Split('-');
@@ -21,7 +21,7 @@ internal static class SeedRange
             return [.. Enumerable.Range(first, last - first + 1)];
         }
 
-        throw new UsageException($"--seeds: \"{text}\" is not a number or a range of at most {CountMax} numbers, "
+        throw new InputException($"--seeds: \"{text}\" is not a number or a range of at most {CountMax} numbers, "
             + "such as 42-51");
     }
 }

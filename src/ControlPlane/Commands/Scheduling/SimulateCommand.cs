@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Commands.Scheduling;
@@ -107,10 +107,10 @@ internal sealed class SimulateCommand(Terminal terminal)
             return;
         }
 
-        if (parsed.GetValue(_jobsPerNode) is not null) throw new UsageException("--jobs-per-node requires --usage");
+        if (parsed.GetValue(_jobsPerNode) is not null) throw new InputException("--jobs-per-node requires --usage");
         if (parsed.GetValue(_nodes) is not { } nodesPath || parsed.GetValue(_pods) is not { } podsPath)
         {
-            throw new UsageException("--nodes and --trace are required, unless you specify --usage");
+            throw new InputException("--nodes and --trace are required, unless you specify --usage");
         }
 
         if (parsed.GetResult(_compare) is not null) ComparePools(parsed, nodesPath, podsPath);
@@ -122,11 +122,11 @@ internal sealed class SimulateCommand(Terminal terminal)
         Option[] others = [_nodes, _pods, _window, _load, _policy, _team, _compare];
         if (Array.Find(others, one => parsed.GetResult(one) is { Implicit: false }) is { } other)
         {
-            throw new UsageException($"{other.Name} cannot be combined with --usage");
+            throw new InputException($"{other.Name} cannot be combined with --usage");
         }
 
         var count = parsed.GetValue(_jobsPerNode) ?? JobsPerNode;
-        if (count < 1) throw new UsageException($"--jobs-per-node: {count} is invalid; must be 1 or more");
+        if (count < 1) throw new InputException($"--jobs-per-node: {count} is invalid; must be 1 or more");
         var replay = UsageReplay.Run(UsageTrace.ReadAll(traces), count, SeedRange.Parse(parsed.GetValue(_seeds)!));
         Print(parsed, replay, replay.ToJson);
         if (parsed.GetValue(_chart) is { } path) File.WriteAllText(path, UsageReplayChart.Draw(replay));
@@ -135,22 +135,22 @@ internal sealed class SimulateCommand(Terminal terminal)
     // Fills the nodes once for each seed or, with --load, keeps replacing their pods.
     private void Pack(ParseResult parsed, string nodesPath, string podsPath)
     {
-        if (parsed.GetValue(_chart) is not null) throw new UsageException("--svg requires --compare or --usage");
+        if (parsed.GetValue(_chart) is not null) throw new InputException("--svg requires --compare or --usage");
         var policyName = parsed.GetValue(_policy)!;
         var policy = policyName == "prices" ? PackingPolicy.Prices : PackingPolicy.BestFit;
         var windowMax = parsed.GetValue(_window);
-        if (windowMax < 0) throw new UsageException($"--window: {windowMax} is invalid; must be 0 or more");
+        if (windowMax < 0) throw new InputException($"--window: {windowMax} is invalid; must be 0 or more");
         var seeds = SeedRange.Parse(parsed.GetValue(_seeds)!);
         var loadPercent = parsed.GetValue(_load);
         if (loadPercent is < 1 or > LoadMax)
         {
-            throw new UsageException($"--load: {loadPercent} is not a percentage from 1 to {LoadMax}");
+            throw new InputException($"--load: {loadPercent} is not a percentage from 1 to {LoadMax}");
         }
 
         var trace = Trace.Read(nodesPath, podsPath, parsed.GetValue(_team));
         if (loadPercent is { } percent)
         {
-            if (windowMax > 0) throw new UsageException("--window cannot be combined with --load");
+            if (windowMax > 0) throw new InputException("--window cannot be combined with --load");
             var churn = new ChurnReport(trace, policyName, percent, seeds,
                 [.. seeds.Select(seed => ChurnSimulation.Run(trace, policy, seed, percent / 100.0))]);
             Print(parsed, churn, churn.ToJson);
@@ -174,7 +174,7 @@ internal sealed class SimulateCommand(Terminal terminal)
         if (runs.Count == 0)
         {
             var what = hasGpus ? "GPUs" : "CPU";
-            throw new CommandException($"{podsPath}: no pod has a deletion_time and requests {what}");
+            throw new UserException($"{podsPath}: no pod has a deletion_time and requests {what}");
         }
 
         var teams = runs.Select(run => run.Pod.Team).Distinct().Order(StringComparer.Ordinal).ToList();

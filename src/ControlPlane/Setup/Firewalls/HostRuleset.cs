@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Cli;
-using ControlPlane.Tooling.Messages;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Setup.Firewalls;
 
@@ -38,7 +38,7 @@ internal static class HostRuleset
         {
             return await LocalProgram.RunAsync(start, command[0], command[0], stop);
         }
-        catch (CommandException)
+        catch (UserException)
         {
             return null;
         }

@@ -7,13 +7,14 @@ using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
+using ControlPlane.Applying;
+using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Commands;
 using ControlPlane.Tests.ApiServer.Authorization;
 using ControlPlane.Tests.InMemory;
-using ControlPlane.Tooling.Applying;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Writes;

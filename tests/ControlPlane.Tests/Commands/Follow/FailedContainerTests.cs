@@ -1,6 +1,6 @@
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Commands.Follow;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Tests.Agent.Runtimes;
 
 namespace ControlPlane.Tests.Commands.Follow;

@@ -9,8 +9,8 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Client.Http;
-using ControlPlane.Commands.Follow;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 

@@ -13,6 +13,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.Apps.Locking;
 using ControlPlane.Client.Events;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers;
@@ -57,7 +58,8 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         var events = new EventRecorder(_api, time, logger);
         _informers = new(_api, time, logger) { Events = events };
         var context = new ControllerContext(_api, _informers, events, time, logger);
-        _controllers = [.. BuiltInControllers.For(context, new()), new SchedulingLoop(context)];
+        _controllers =
+            [.. BuiltInControllers.For(context, new()), new ReleaseController(context), new SchedulingLoop(context)];
         _running = Task.WhenAll([
             _informers.RunAsync(_stop.Token), events.RunAsync(_stop.Token),
             .. _controllers.Select(controller => controller.RunAsync(_stop.Token))]);

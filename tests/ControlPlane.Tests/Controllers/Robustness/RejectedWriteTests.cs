@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Locking;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Harness;
@@ -68,9 +69,10 @@ public sealed class RejectedWriteTests : IAsyncDisposable
         var context = new ControllerContext(
             _api, informers, new(_api, _time, NullLogger.Instance), _time, NullLogger.Instance);
         var covered = RejectionScenario.All.SelectMany(scenario => scenario.Controllers);
+        var controllers = BuiltInControllers.For(context, Options).Append(new ReleaseController(context));
 
         Assert.Equal(
-            BuiltInControllers.For(context, Options).Select(controller => controller.Name).Distinct().Order(),
+            controllers.Select(controller => controller.Name).Distinct().Order(),
             covered.Concat(RejectionScenario.Exempt).Distinct().Order());
     }
 
@@ -82,7 +84,9 @@ public sealed class RejectedWriteTests : IAsyncDisposable
         var options = scenario.LosesNodes
             ? Options
             : Options with { Nodes = Options.Nodes with { GracePeriod = Never, StartupGracePeriod = Never } };
-        _running = new ControllerRuntime(_api, options, _time, new LineLogger(_log.Enqueue)).RunAsync(_stop.Token);
+        var logger = new LineLogger(_log.Enqueue);
+        _running = new ControllerRuntime(_api, options, _time, logger, context => new ReleaseController(context))
+            .RunAsync(_stop.Token);
         await RunAsync(scenario.Setup);
 
         _api.Reject = (verb, key) => $"{verb} {key.Resource.Plural}" == write

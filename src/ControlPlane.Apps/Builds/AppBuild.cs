@@ -1,0 +1,114 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Builds;
+
+/// <summary>
+/// Runs a build command in a pod. The client streams the source in and the result out, and pushes the image itself,
+/// so the pod needs no credentials.
+/// </summary>
+internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal terminal, TimeSpan timeout)
+{
+    public const long DefaultUserId = 1000;
+
+    private const string Process = "build";
+
+    // Standard output carries the result, so the command's output goes to standard error. The subdirectory of the
+    // cache belongs to the user, which some tools require of $HOME.
+    private const string Script = """
+        mkdir -p "$HOME"; cd /app; tar xf - --strip-components=1
+        /bin/sh -ec "$0" >&2 </dev/null
+        tar cf - .
+        """;
+
+    /// <param name="app">Its image is the base image, which must have been pushed.</param>
+    /// <param name="output">Receives the built directory as a tar archive.</param>
+    public async Task RunAsync(
+        AppVersion app, string command, DirectoryLayer source, Stream output, CancellationToken stop)
+    {
+        var pod = PodOf(app, await CacheAsync(app, stop), timeout);
+        await using var input = await source.OpenTarAsync(stop);
+        terminal.Out.WriteLine($"{Process}: running");
+        var started = TimeProvider.System.GetTimestamp();
+        var code = await new OneOffPod(cluster, store, terminal, timeout).RunAsync(pod,
+            ["/bin/sh", "-ec", Script.ReplaceLineEndings("\n"), command.ReplaceLineEndings("\n")],
+            () => input, output, stop);
+        if (code != 0)
+        {
+            // 137 is SIGKILL: the pod has outlived the timeout, or its memory limit.
+            var hint = code == 137 ? "; it needs a longer --timeout, or more build.memory" : "";
+            throw new UserException($"build failed: it exited with code {code}{hint}", "Nothing was rolled out.");
+        }
+
+        var elapsed = TimeProvider.System.GetElapsedTime(started);
+        terminal.Out.WriteLine($"{Process}: succeeded in {elapsed.TotalSeconds:F1}s");
+    }
+
+    /// <param name="cache">The name of a claim, or null.</param>
+    internal static JsonObject PodOf(AppVersion app, string? cache, TimeSpan lifetime)
+    {
+        var settings = new JsonObject();
+        var user = app.UserId is > 0 and var own ? own : DefaultUserId;
+        settings.ObjectOrNew("processes")[Process] = app.Settings.Document[Process]?.DeepClone();
+        var pod = (app with { Settings = new(settings), UserId = user, IsAdopted = false }).IdlePod(Process, lifetime);
+        var spec = pod.ObjectOrNew("spec");
+        var container = pod.Items("spec", "containers").Single();
+
+        // A build runs the install scripts of third parties. It gets no token, and only the config that it lists.
+        spec["automountServiceAccountToken"] = false;
+        spec["enableServiceLinks"] = false;
+        container.Remove("envFrom");
+        AppVersion.SetItem(container, "env", "HOME", "value", $"/cache/{user}");
+        AppVersion.SetItem(container, "env", "GOPATH", "value", $"/cache/{user}/go");
+        AppVersion.SetItem(container, "env", "TMPDIR", "value", "/tmp");
+        AppVersion.SetItem(container, "env", "BASE_IMAGE", "value", app.Image);
+        foreach (var name in app.Settings.Document.Texts(Process, "config"))
+        {
+            var key = new JsonObject { ["name"] = $"{app.Name}-env", ["key"] = name };
+
+            // A database's URL is set by the first release, which follows the first build.
+            if (AppDatabase.AllOf(app).Exists(database => database.Variable == name)) key["optional"] = true;
+            AppVersion.SetItem(container, "env", name, "valueFrom", new JsonObject { ["secretKeyRef"] = key });
+        }
+
+        foreach (var name in (string[])["app", "tmp", "cache"])
+        {
+            var claim = name == "cache" && cache is not null ? new JsonObject { ["claimName"] = cache } : null;
+            AppVersion.SetItem(
+                spec, "volumes", name, claim is null ? "emptyDir" : "persistentVolumeClaim", claim ?? []);
+            AppVersion.SetItem(container, "volumeMounts", name, "mountPath", $"/{name}");
+        }
+
+        return pod;
+    }
+
+    private async Task<string?> CacheAsync(AppVersion app, CancellationToken stop)
+    {
+        var name = $"{app.Name}.build-cache";
+        var size = app.Settings.Document.At(Process, "cache")?.ToString() ?? "2Gi";
+        if (Quantity.Parse(size) == Quantity.Zero) return null;
+        try
+        {
+            await store.ClaimAsync(name, size, stop);
+        }
+        catch (ApiException race) when (race.Status.Code == 409)
+        {
+            // A concurrent build has created it.
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            terminal.Error.WriteLine($"warning: building without a cache: {denied.Message}");
+            return null;
+        }
+
+        return name;
+    }
+}

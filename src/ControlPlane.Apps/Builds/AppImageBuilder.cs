@@ -1,0 +1,134 @@
+using ControlPlane.Api.Quantities;
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
+using ControlPlane.Images;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Builds;
+
+/// <summary>Makes the image that a <see cref="DeployPlan"/> describes.</summary>
+/// <param name="target">The app's repository.</param>
+/// <param name="hasDefaultPort">Whether an image's <c>EXPOSE</c> may replace the app's port.</param>
+internal sealed class AppImageBuilder(
+    DeployRequest request, AppSession session, ImagePublisher publisher, ImageReference target, bool hasDefaultPort)
+    : IDisposable
+{
+    private readonly Terminal _terminal = session.Terminal;
+    private DockerfileBuild? _dockerfileBuild;
+
+    /// <summary>Does what changes nothing in the cluster and takes little time.</summary>
+    /// <returns>The app as far as it is known, and the step that builds it.</returns>
+    public async Task<(AppVersion App, Func<Task<BuiltApp>> BuildAsync)> PrepareAsync(
+        DeployPlan plan, List<string> files, AppVersion app, CancellationToken stop)
+    {
+        if (plan is LayerPlan layered) return await PrepareLayerAsync(layered, files, app, stop);
+        if (plan is DockerfilePlan { Dockerfile: var dockerfile })
+        {
+            var build = new DockerfileBuild(request, $"localhost/controlplane/{app.Namespace}/{app.Name}", _terminal);
+            _dockerfileBuild = build;
+            return (app, async () => Prebuilt(app, await build.RunAsync(dockerfile, files, publisher, stop)));
+        }
+
+        var prebuilt = Prebuilt(app, await ReadAsync("--image", ((ImagePlan)plan).Image, stop));
+        return (prebuilt.App, () => Task.FromResult(prebuilt));
+    }
+
+    /// <summary>Pushes by digest: the tag moves only once the release has succeeded.</summary>
+    public Task PushAsync(PreparedImage image, CancellationToken stop) =>
+        ImagePush.PushAsync(publisher, image, Pin(image), _terminal, stop);
+
+    public void Dispose() => _dockerfileBuild?.Dispose();
+
+    private async Task<(AppVersion, Func<Task<BuiltApp>>)> PrepareLayerAsync(
+        LayerPlan plan, List<string> files, AppVersion app, CancellationToken stop)
+    {
+        var basis = await ReadAsync("--from", plan.From, stop);
+        var user = app.UserId ?? (app.IsAdopted ? null : DefaultUserOf(basis, app.Port));
+        publisher.Owner = (int)(user ?? 0);
+        var source = await PackAsync(plan.From, files, stop);
+        var unbuilt = Finish(source, isHome: user > 0);
+        return (unbuilt.App, plan.BuildScript.Length == 0 ? () => Task.FromResult(unbuilt) : BuildAsync);
+
+        async Task<BuiltApp> BuildAsync()
+        {
+            // The build's pod runs on the base image, so its node must be able to pull that.
+            await PushAsync(basis, stop);
+            var build = new AppBuild(session.Cluster, session.Store, _terminal, request.Timeout);
+            var onBase = app with { Image = $"{Pin(basis)}", UserId = user };
+            var built = await publisher.PackAsync(
+                output => build.RunAsync(onBase, plan.BuildScript, source, output, stop), stop);
+            return Finish(built, isHome: true);
+        }
+
+        BuiltApp Finish(DirectoryLayer layer, bool isHome)
+        {
+            var image = basis.With(layer, isHome).WithVariables(plan.Defaults, plan.Variables);
+            return new(app with { Image = $"{Pin(image)}", UserId = user }, image);
+        }
+    }
+
+    // The image keeps its user, who owns its files. An ID is repeated in the pod, which "restricted" requires.
+    private BuiltApp Prebuilt(AppVersion app, PreparedImage image)
+    {
+        if (app.Processes[Procfile.Web] == AppVersion.EntryPoint && !image.HasEntryPoint)
+        {
+            throw new UserException("the image has no ENTRYPOINT or CMD; add one, or use --command or a Procfile");
+        }
+
+        var user = app.UserId ?? (int.TryParse(image.User, out var id) && id > 0 ? id : null);
+        var port = app.Port;
+        if (hasDefaultPort && image.ExposedPorts is [var lowest, ..] exposed && !exposed.Contains(port))
+        {
+            port = lowest;
+            _terminal.Error.WriteLine($"Using the port {port}, which the image exposes; --port chooses another");
+        }
+
+        return new(app with { Image = $"{Pin(image)}", UserId = user, Port = port }, image);
+    }
+
+    private async Task<DirectoryLayer> PackAsync(string from, List<string> files, CancellationToken stop)
+    {
+        // An archive in the app's directory must not be packed on top of itself.
+        var directory = request.Directory;
+        var archive = DeployPlanner.IsArchive(from) ? SlashPath.FromLocal(Path.GetRelativePath(directory, from)) : null;
+        var layer = await ProgressIndicator.ShowAsync(_terminal, "packing",
+            Task.Run(() => publisher.Pack(directory, files.Where(path => path != archive), stop), stop));
+
+        // The standard output of a dry run has only the objects, so that it can be piped to `apply`.
+        var output = request.IsDryRun ? _terminal.Error : _terminal.Out;
+        var noun = layer.FileCount == 1 ? "file" : "files";
+        output.WriteLine($"Packed {layer.FileCount} {noun} ({ByteSize.Format(layer.SizeBytes)}) on {from}");
+        return layer;
+    }
+
+    private async Task<PreparedImage> ReadAsync(string flag, string image, CancellationToken stop)
+    {
+        if (!DeployPlanner.IsArchive(image))
+        {
+            var resolving = publisher.ResolveAsync(ImagePush.ParseName(flag, image), stop);
+            return await ProgressIndicator.ShowAsync(_terminal, $"reading {image}", resolving);
+        }
+
+        if (!Path.Exists(image)) throw new InputException($"{flag}: {image} does not exist");
+        var reading = publisher.ReadArchiveAsync(image, stop);
+        return await ProgressIndicator.ShowAsync(_terminal, $"reading {image}", reading) is [var only] ? only
+            : throw new InputException($"{flag}: {image} must contain exactly one image");
+    }
+
+    private ImageReference Pin(PreparedImage image) => target with { Tag = null, Digest = image.Digest };
+
+    // A user name can only be resolved on the node, and a privileged port may need root.
+    private static long? DefaultUserOf(PreparedImage basis, int port)
+    {
+        var isRoot = basis.User is "" or "root" or "0";
+        if (isRoot) return port is > 0 and < 1024 ? null : AppBuild.DefaultUserId;
+        return int.TryParse(basis.User, out var id) ? id : null;
+    }
+}
+
+/// <summary>A version and its image, which is not pushed yet.</summary>
+internal sealed record BuiltApp(AppVersion App, PreparedImage Image);

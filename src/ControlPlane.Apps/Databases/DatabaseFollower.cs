@@ -1,0 +1,60 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Rules;
+using ControlPlane.Apps.Engines;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Databases;
+
+/// <summary>Waits until a database's pod has the current template and is ready, and explains a failure.</summary>
+/// <param name="onPoll">Such as the renewal of a lock.</param>
+internal sealed class DatabaseFollower(
+    ReleaseContext context, DatabaseEngine engine, Func<CancellationToken, Task> onPoll)
+{
+    /// <param name="replacedUid">A pod that is about to be deleted.</param>
+    /// <exception cref="UserException">It failed or timed out. The message ends in the last log lines.</exception>
+    public async Task WaitAsync(CancellationToken stop, string? replacedUid = null)
+    {
+        var store = context.Store;
+        var name = AppDatabase.NameOf(store.Name, engine);
+        Pod? pod = null;
+        string? failure = null;
+        var hasEnded = await Poll.UntilAsync(
+            HasEndedAsync, ProcessFollower.PollInterval * 2, context.Timeout, TimeProvider.System, stop);
+        if (hasEnded && failure is null) return;
+
+        failure ??= $"--timeout {Durations.Exact(context.Timeout)} has passed, and "
+            + (ProcessFollower.WaitingReasonOf(pod, engine.Name)
+                ?? $"it has no pod; `controlplane get events -n {store.Namespace}` shows why");
+        var log = await ProcessFollower.ReadLogAsync(context, pod, engine.Name, stop);
+        if (log.Count > 0) log.Insert(0, $"Last log lines of pod/{name}-0:");
+        throw new UserException($"{engine.Name} failed: {failure}", log);
+
+        async Task<bool> HasEndedAsync()
+        {
+            await onPoll(stop);
+            var set = (await store.Client.GetAsync(store.KeyOf(StatefulSet.Resource, name), stop)).ToDocument();
+            if (set.Number("spec", "replicas") is not 1 and var replicas)
+            {
+                failure = $"it has {replicas} replicas; run `kubectl scale statefulset {name} --replicas 1`";
+                return true;
+            }
+
+            pod = await store.Client.FindAsync<Pod>(store.Namespace, $"{name}-0", stop);
+            var isCurrent = pod is { IsAlive: true } && pod.Metadata.Uid != replacedUid
+                && set.Number("status", "observedGeneration") >= set.Number("metadata", "generation")
+                && pod.Metadata.Labels?.GetValueOrDefault("controller-revision-hash")
+                    == set.Text("status", "updateRevision");
+            if (!isCurrent) return false;
+
+            // A database that is recovering from a crash runs, but is not ready yet.
+            var isRunning = pod!.Status.ContainerStatuses.All(container => container.State.Running is not null);
+            failure = isRunning ? null : ProcessFollower.FailureOf(pod, engine.Name);
+            return pod.IsReady || failure is not null;
+        }
+    }
+}

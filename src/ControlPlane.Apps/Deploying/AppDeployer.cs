@@ -1,0 +1,183 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Apps.Builds;
+using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Sources;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
+using ControlPlane.Images;
+using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Deploying;
+
+/// <summary>Builds a directory, releases it as an app, and prints its URL.</summary>
+internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
+{
+    private const int DefaultPort = 8080;
+
+    /// <param name="connect">Called once the directory's files are valid. The deployer disposes the result.</param>
+    /// <exception cref="UserException">The input is invalid, or the build or the release has failed.</exception>
+    public async Task DeployAsync(Func<Cluster> connect, CancellationToken stop)
+    {
+        var directory = request.Directory;
+        var definition = AppDefinition.Read(request);
+        var name = AppNames.Of(request.Name, directory, "--name");
+        var files = request.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
+        var isDryRun = request.IsDryRun;
+        var timeout = request.Timeout;
+        using var cluster = connect();
+        var store = new AppStore(cluster.Client, cluster.Namespace, name);
+        var session = new AppSession(cluster, store, terminal, timeout);
+        var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+        definition = definition.OrThatOf(current, request);
+        var settings = definition.Settings;
+        var planner = await NewPlannerAsync(store, new(directory, files.Paths), definition, current, stop);
+        var plan = planner.Plan();
+        if (definition.IsKept)
+        {
+            plan.Report.Add($"No Procfile or {AppSettings.FileName} here: keeping the app's processes and settings");
+        }
+
+        // Only now is it known whether there is a web process to have settings.
+        if (!plan.Processes.ContainsKey(Procfile.Web)) AppSettings.Read(directory, plan.Processes.Keys);
+        Report(plan, files);
+        var givenPort = plan.Flags.GetValueOrDefault(DeployPlanner.PortFlag);
+        var port = await PortAsync(givenPort, cluster, stop);
+        var target = TargetOf(store);
+
+        var app = new AppVersion(name, cluster.Namespace, $"{target}", plan.Processes, port)
+        {
+            Flags = plan.Flags,
+            IsHeadless = port == 0 && givenPort is null,
+            Hosts = settings.Document.Texts("hosts"),
+            Settings = settings,
+            UserId = settings.Document.Number("user"),
+            IsAdopted = planner.IsAdopted,
+        }.WithHosts(request.Hosts);
+
+        using var publisher = await ImagePush.NewPublisherAsync(cluster, Mirrors(), terminal, stop);
+        using var builder = new AppImageBuilder(request, session, publisher, target, givenPort is null && port != 0);
+        (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, stop);
+
+        // The release validates again under its lock. This check fails before minutes are spent on a build.
+        var isNameChosen = request.Name is not null && !request.IsCommit;
+        if (!isNameChosen) await AppNames.RequireNoRenameAsync(store, request.Directory, stop);
+        await AppRollout.ValidateAsync(store, app, stop);
+        await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
+        if (isDryRun)
+        {
+            Print(new([.. app.NewObjects(timeout)]), request.OutputFormat);
+            return;
+        }
+
+        (app, var image) = await buildAsync();
+        await builder.PushAsync(image, stop);
+        var release = await ReleaseAsync(session, app, stop);
+
+        // AnnounceAsync moves the tag only in the cluster's own registry.
+        if (request.Registry is not null)
+        {
+            await ImagePush.PushAsync(publisher, image, target, terminal, stop);
+        }
+
+        await session.AnnounceAsync(release, stop);
+    }
+
+    private async Task<DeployPlanner> NewPlannerAsync(
+        AppStore store, Project project, AppDefinition definition, AppVersion? current, CancellationToken stop)
+    {
+        var previous = await store.ListAsync(Deployment.Resource, stop);
+        var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
+        var stored = current?.Flags
+            ?? (previous is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null);
+        return new(request, project, definition.Processes, definition.Settings.Document)
+        {
+            Stored = stored ?? new Dictionary<string, string>(),
+            Namespace = store.Namespace,
+            IsAdopted = isAdopted,
+        };
+    }
+
+    // The standard output of a dry run has only the objects, so that it can be piped to `apply`.
+    private void Report(DeployPlan plan, FileSelection files)
+    {
+        (request.IsDryRun ? terminal.Error : terminal.Out).WriteLines(plan.Report);
+        var unread = AppSettings.MisspelledFilesIn(request.Directory)
+            .Select(name => $"ignoring {name}; if it has the app's settings, rename it to {AppSettings.FileName}");
+        string[] warnings = [.. plan.Warnings, .. files.Warnings, .. unread];
+        terminal.Error.WriteLines(warnings.Select(warning => $"warning: {warning}"));
+    }
+
+    private ImageReference TargetOf(AppStore store)
+    {
+        var registry = request.Registry?.TrimEnd('/') ?? $"{ImageTag.RegistryHost}/{store.Namespace}";
+        var target = ImagePush.ParseName("--registry", $"{registry}/{store.Name}");
+
+        // A name without a host means Docker Hub, where the user's code must not end up by accident.
+        if (target.Registry == ImageReference.DockerHub && !registry.Contains(ImageReference.DockerHub))
+        {
+            throw new InputException($"--registry: \"{registry}\" must start with a host, such as ghcr.io/team");
+        }
+
+        return target;
+    }
+
+    private async Task<AppRelease> ReleaseAsync(AppSession session, AppVersion app, CancellationToken stop)
+    {
+        var releaser = await session.ReleaserAsync(stop);
+        return await releaser.ReleaseAsync(
+            async () => new(app, await session.Store.ConfigAsync(null, stop), request.Description), stop);
+    }
+
+    private static async Task<int> PortAsync(string? given, Cluster cluster, CancellationToken stop)
+    {
+        if (given is not null)
+        {
+            return ushort.TryParse(given, out var port) ? port
+                : throw new InputException($"--port: \"{given}\" is not a number from 0 to 65535");
+        }
+
+        try
+        {
+            // Pods of a rootless node share its network, where two versions cannot listen on the same port.
+            var nodes = await cluster.Client.ListAsync(
+                Node.Resource, new(null, $"{RuntimeLabels.Rootless}=true"), stop);
+            return nodes.Items.Count > 0 ? 0 : DefaultPort;
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return DefaultPort;
+        }
+    }
+
+    private RegistryAddresses Mirrors()
+    {
+        try
+        {
+            return RegistryAddresses.Parse(
+                request.Registries ?? Environment.GetEnvironmentVariable("CONTROLPLANE_REGISTRIES") ?? "");
+        }
+        catch (FormatException wrong)
+        {
+            throw new InputException($"--registries: {wrong.Message}");
+        }
+    }
+
+    private void Print(JsonArray objects, string? format)
+    {
+        var list = new JsonObject { ["apiVersion"] = "v1", ["kind"] = "List", ["items"] = objects };
+        if (format == "json") terminal.Out.WriteJson(list);
+        else terminal.WriteYaml(objects);
+    }
+}

@@ -1,0 +1,259 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Views;
+using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+using ControlPlane.Client.Http;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Following;
+
+/// <summary>Waits for the release Job or the rollout of one of an app's processes, and explains a failure.</summary>
+internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, ReleaseLock held)
+{
+    public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    private const int LogLineCount = 20;
+
+    // A normal start passes through several states that are not worth a line.
+    private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(5);
+
+    // A deletion timestamp is the end of the grace period, when the agent kills the pod.
+    private static readonly TimeSpan LostNodeMargin = TimeSpan.FromSeconds(15);
+
+    // The pods of one rollout agree with its template in these.
+    private static readonly string[] IdentifyingAnnotations =
+        [AppVersion.VersionAnnotation, AppVersion.RestartAnnotation, StartupRequest.Annotation];
+
+    private long _renewedAt;
+
+    /// <summary>Renews the lock during a wait, but not at each poll: every renewal is a replicated write.</summary>
+    public async Task KeepLockAsync(CancellationToken stop)
+    {
+        if (TimeProvider.System.GetElapsedTime(_renewedAt) < ReleaseLock.Duration / 6) return;
+        _renewedAt = TimeProvider.System.GetTimestamp();
+        await held.RenewAsync(stop);
+    }
+
+    /// <param name="workload">The Job or Deployment as it was written.</param>
+    /// <exception cref="UserException">It failed or timed out. The message ends in the last log lines.</exception>
+    public async Task WaitAsync(string process, ResourceObject workload, CancellationToken stop)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        var timeout = context.Timeout;
+        var isJob = process == Procfile.Release;
+        var template = workload.ToDocument().Object("spec", "template");
+        var shown = "";
+        var hasHealthPath = app.Settings.Of(process).TextOrNull("health") is not null;
+        await using var check = new ResponseCheck(context.Requester, hasHealthPath, TimeProvider.System);
+        await Poll.UntilAsync(IsDoneAsync, PollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+        if (check.SkipReason is { } reason)
+        {
+            context.Error.WriteLine($"warning: {process} is ready, but this host could not check it: {reason}");
+        }
+
+        // Reports a timeout like any other failure, with the pod's state and log.
+        async Task<bool> IsDoneAsync()
+        {
+            await KeepLockAsync(stop);
+            var current = await context.Store.Client.GetAsync(workload.Key, stop);
+            var all = await PodsOfAsync(process, stop);
+            var pods = all.FindAll(pod =>
+                isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsOf(template, pod));
+            var unproven = pods.FindAll(pod => !check.Advance(pod));
+
+            // A failed pod explains the most, and then one that is not ready.
+            var worst = pods.OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => !check.HasFailed(pod))
+                .ThenBy(pod => pod.IsReady).ThenBy(pod => !unproven.Contains(pod)).FirstOrDefault();
+            var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, workload);
+            if (isDone && unproven.Count == 0)
+            {
+                string[] lines = isJob
+                    ? [$"{process}: succeeded", .. await ReadLogAsync(context, worst, process, stop)]
+                    : [$"{process}: {current.As<Deployment>().Replicas} ready"];
+                context.Out.WriteLines(lines);
+                return true;
+            }
+
+            var elapsed = TimeProvider.System.GetElapsedTime(started);
+            var waiting = check.Describe(worst) ?? WaitingReasonOf(worst, process) ?? ReasonForNoPod(all);
+            if (worst is not null && check.HasFailed(worst)) failure = waiting;
+            if (worst is not null) failure = FailureOf(worst, process) ?? failure;
+            if (elapsed > timeout) failure ??= $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}";
+            if (failure is not null)
+            {
+                var details = await ExplainAsync(worst, process, check, stop);
+                throw new UserException($"{process} failed: {failure}", details);
+            }
+
+            if (elapsed > QuietPeriod && waiting != shown)
+            {
+                shown = waiting;
+                context.Error.WriteLine($"{process}: waiting, {waiting}");
+            }
+
+            return false;
+        }
+    }
+
+    /// <summary>Waits until the pods of a Deployment that was scaled to zero have exited.</summary>
+    /// <returns>False after the timeout.</returns>
+    public Task<bool> WaitForExitAsync(string process, ResourceKey deployment, CancellationToken stop)
+    {
+        return Poll.UntilAsync(HasExitedAsync, PollInterval, context.Timeout, TimeProvider.System, stop);
+
+        async Task<bool> HasExitedAsync()
+        {
+            await KeepLockAsync(stop);
+            var current = (await context.Store.Client.GetAsync(deployment, stop)).As<Deployment>();
+            return current.Status.ObservedGeneration >= current.Metadata.Generation
+                && (await PodsOfAsync(process, stop)).All(pod => pod.IsFinished || IsOnLostNode(pod));
+        }
+
+        // Only the node can confirm the exit. Like the recovery of a worker, a release does not wait for a lost one.
+        static bool IsOnLostNode(Pod pod) =>
+            pod.Metadata.DeletionTimestamp + LostNodeMargin < TimeProvider.System.GetUtcNow();
+    }
+
+    private async Task<List<Pod>> PodsOfAsync(string process, CancellationToken stop)
+    {
+        var selector = $"{AppVersion.AppLabel}={app.Name},{AppVersion.ProcessLabel}={process}";
+        return [.. await context.Store.Client.ListAsync<Pod>(new ListQuery(app.Namespace, selector), stop)];
+    }
+
+    private static bool IsOf(JsonObject? template, Pod pod) => IdentifyingAnnotations.All(key =>
+        pod.Metadata.Annotations?.GetValueOrDefault(key) == template.TextOrNull("metadata", "annotations", key));
+
+    private string ReasonForNoPod(List<Pod> all) => all.Any(pod => pod.Metadata.IsBeingDeleted && !pod.IsFinished)
+        ? "the previous version is still stopping"
+        : $"it has no pod; `controlplane get events -n {app.Namespace}` shows why";
+
+    // Returns the details of a failure: the response or the last failed probe, and the log.
+    private async Task<List<string>> ExplainAsync(
+        Pod? pod, string process, ResponseCheck check, CancellationToken stop)
+    {
+        var lines = new List<string>();
+        if (pod is null) return lines;
+        var isRejected = check.Describe(pod) is not null;
+        if (isRejected) lines.AddRange(check.LastOf(pod)!.Body.Select(line => $"  {line}"));
+        else if (FailureOf(pod, process) is null && await ProbeFailureAsync(pod, stop) is { } probe) lines.Add(probe);
+        var log = await ReadLogAsync(context, pod, process, stop);
+        if (log.Count > 0) lines.AddRange([$"Last log lines of pod/{pod.Metadata.Name}:", .. log]);
+        if (isRejected && FailureOf(pod, process) is null)
+        {
+            lines.Add($"To check another path, or none, set processes.web.health in {AppSettings.FileName}.");
+        }
+
+        return lines;
+    }
+
+    private async Task<string?> ProbeFailureAsync(Pod pod, CancellationToken stop)
+    {
+        try
+        {
+            var query = new ListQuery(app.Namespace, FieldSelector: $"involvedObject.uid={pod.Metadata.Uid}");
+            return (await context.Store.Client.ListAsync(Event.Resource, query, stop)).Items
+                .OrderBy(one => one.ResourceVersion).Select(one => one.As<Event>())
+                .LastOrDefault(one => one.Reason == "Unhealthy")?.Message;
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return null;
+        }
+    }
+
+    private static (bool IsDone, string? Failure) StateOf(Job job) =>
+        (job.IsComplete, job.IsFailed ? job.Status.Conditions.Find("Failed")!.Message ?? "its Job failed" : null);
+
+    private static (bool IsDone, string? Failure) StateOf(ResourceObject current, ResourceObject written)
+    {
+        var deployment = current.As<Deployment>();
+        var status = deployment.Status;
+        var wanted = deployment.Replicas;
+        if (AppVersion.VersionIn(current.ToDocument()) != AppVersion.VersionIn(written.ToDocument()))
+        {
+            return (false, "another deploy or rollback replaced it");
+        }
+
+        if (deployment.Spec.Paused == true) return (false, "its Deployment is paused; run `kubectl rollout resume`");
+        if (status.ObservedGeneration < deployment.Metadata.Generation) return (false, null);
+
+        // A quota may reject some of the surge pods while the rollout still progresses.
+        var rejection = status.UpdatedReplicas == 0 ? status.Conditions.Find("ReplicaFailure")?.Message : null;
+        return (status.UpdatedReplicas == wanted && status.Replicas == wanted && status.AvailableReplicas == wanted,
+            rejection);
+    }
+
+    private static ContainerStatus? StatusOf(Pod pod, string process) =>
+        pod.Status.ContainerStatuses.FirstOrDefault(container => container.Name == process);
+
+    public static string? FailureOf(Pod pod, string process)
+    {
+        if (pod.IsReady || StatusOf(pod, process) is not { } status) return null;
+        if ((status.State.Terminated ?? status.LastState.Terminated) is { } exit)
+        {
+            if (exit.ExitCode == 0 && process == Procfile.Release) return null;
+            var reason = exit.ExitCode == 0 ? "it must keep running in the foreground"
+                : exit.Message ?? (exit.Reason == "Error" ? null : exit.Reason);
+            return $"it exited with code {exit.ExitCode}{(reason is null ? "" : $": {reason}")}";
+        }
+
+        return status.State.Waiting is { Reason: not (null or "ContainerCreating" or "PodInitializing") } waiting
+            ? $"{waiting.Reason}: {waiting.Message}"
+            : null;
+    }
+
+    public static string? WaitingReasonOf(Pod? pod, string process) => pod switch
+    {
+        null => null,
+        { IsBound: false } => $"it is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}",
+        { Status.Phase: PodPhase.Pending } => $"node {pod.Spec.NodeName} is pulling the image or starting it",
+        _ when process == Procfile.Release => "it is still running",
+        { IsReady: true } => "the rollout has not finished",
+        _ when process == Procfile.Web => "it is not ready; it must listen on 0.0.0.0:$PORT, and respond in time",
+        _ => "it is not ready",
+    };
+
+    /// <summary>Returns the last lines of a container's log, each indented.</summary>
+    public static async Task<List<string>> ReadLogAsync(
+        ReleaseContext context, Pod? pod, string process, CancellationToken stop)
+    {
+        if (pod is null || pod.Status.Phase == PodPhase.Pending) return [];
+
+        // The cause of a crash is in the log of the run that has ended.
+        var hasRestarted = StatusOf(pod, process) is { State.Running: not null, RestartCount: > 0 };
+        var lines = new List<string>();
+        try
+        {
+            await ReadAsync(hasRestarted);
+
+            // It may have restarted since its status was read.
+            if (lines.Count == 0 && !hasRestarted) await ReadAsync(isPrevious: true);
+        }
+        catch (ApiException unavailable)
+        {
+            // 400 means that there is no such run.
+            if (unavailable.Status.Code != 400) lines.Add($"(cannot read the log: {unavailable.Message})");
+        }
+
+        return lines.ConvertAll(line => $"  {line}");
+
+        async Task ReadAsync(bool isPrevious)
+        {
+            LogQuery query = new(process, Previous: isPrevious, TailLines: LogLineCount);
+            using var log = new StreamReader(
+                await context.Logs.OpenAsync(context.Store.Namespace, pod.Metadata.Name, query, stop));
+            while (await log.ReadLineAsync(stop) is { } line) lines.Add(line);
+        }
+    }
+}

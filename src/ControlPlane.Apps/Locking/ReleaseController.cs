@@ -1,0 +1,53 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+
+namespace ControlPlane.Apps.Locking;
+
+/// <summary>Finishes or reverts the release of a client that stops renewing its <see cref="ReleaseLock"/>.</summary>
+internal sealed class ReleaseController : KeyedController<(string? Namespace, string Name)>
+{
+    private readonly Informer _leases;
+
+    // Accessed only by the one worker.
+    private readonly Dictionary<(string?, string), (long Version, long Since)> _seen = [];
+
+    public ReleaseController(ControllerContext context) : base(context, "app-release-controller", workers: 1)
+    {
+        _leases = context.Informers.For(Lease.Resource);
+        _leases.OnChange(change =>
+        {
+            var lease = change.Latest;
+            if (lease.Name.EndsWith(".release", StringComparison.Ordinal)) Queue.Add((lease.Namespace, lease.Name));
+        });
+    }
+
+    protected override ResourceObject? ObjectOf((string? Namespace, string Name) key) =>
+        _leases.Cache.Get(key.Namespace, key.Name);
+
+    protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
+        _leases.WhenSynced(cancellationToken);
+
+    protected override async Task<SyncResult> SyncAsync(
+        (string? Namespace, string Name) key, CancellationToken cancellationToken)
+    {
+        var lease = _leases.Cache.Get(key.Namespace, key.Name);
+        if (lease?.ToDocument().At("metadata", "labels", ReleaseLock.Label) is null)
+        {
+            _seen.Remove(key);
+            return SyncResult.Done();
+        }
+
+        if (!_seen.TryGetValue(key, out var seen) || seen.Version != lease.ResourceVersion)
+        {
+            _seen[key] = seen = (lease.ResourceVersion, Context.Time.GetTimestamp());
+        }
+
+        var remaining = ReleaseLock.Duration - Context.Time.GetElapsedTime(seen.Since);
+        if (remaining > TimeSpan.Zero) return SyncResult.Done(remaining);
+        await new ReleaseLock(Context.Client, lease).RecoverAsync(cancellationToken);
+        return SyncResult.Done();
+    }
+}

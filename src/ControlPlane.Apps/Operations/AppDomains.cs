@@ -1,0 +1,70 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary><c>controlplane app domains</c>: lists and changes the hosts of an app, without a build.</summary>
+internal static class AppDomains
+{
+    public static async Task ListAsync(AppSession app, bool isJson, CancellationToken stop)
+    {
+        var hosts = await HostsAsync(app.Store, stop);
+        var document = new JsonObject();
+        document.SetTexts("items", hosts);
+        if (isJson) app.Terminal.Out.WriteJson(document);
+        else app.Terminal.Out.WriteLines(hosts);
+    }
+
+    public static Task AddAsync(AppSession app, string[] hosts, CancellationToken stop) =>
+        ChangeAsync(app, $"Add {string.Join(", ", hosts)}", old => [.. old.Union(hosts)], stop);
+
+    public static Task RemoveAsync(AppSession app, string[] hosts, CancellationToken stop) =>
+        ChangeAsync(app, $"Remove {string.Join(", ", hosts)}", old =>
+        {
+            if (hosts.Except(old).FirstOrDefault() is { } unknown)
+            {
+                throw new UserException($"the app has no host {unknown}; it has: {string.Join(", ", old)}");
+            }
+
+            List<string> rest = [.. old.Except(hosts)];
+            return rest.Count > 0 ? rest : throw new UserException("an app needs a host; add another one first");
+        }, stop);
+
+    // A release checks that the hosts are free, and that the app accepts a new first one. Otherwise no pod changes.
+    private static async Task ChangeAsync(
+        AppSession app, string description, Func<List<string>, List<string>> change, CancellationToken stop)
+    {
+        var store = app.Store;
+        await store.CurrentAsync(stop);
+        var release = await (await app.ReleaserAsync(stop)).ReleaseAsync(async () =>
+        {
+            var version = await store.RunningAsync(stop) with { Hosts = change(await HostsAsync(store, stop)) };
+            return new(version, await store.ConfigAsync(null, stop), description, Migrates: false);
+        }, stop);
+        if (release.Version.Settings.Document.Texts("hosts") is [_, ..] declared
+            && !declared.ToHashSet().SetEquals(release.Version.Hosts))
+        {
+            app.Terminal.Error.WriteLine(
+                $"warning: a deploy resets the hosts to those in {AppSettings.FileName}; change them there too");
+        }
+
+        await app.AnnounceAsync(release, stop);
+    }
+
+    private static async Task<List<string>> HostsAsync(AppStore store, CancellationToken stop)
+    {
+        if (await store.FindOwnAsync(store.KeyOf(IngressView.Resource), stop) is { } ingress)
+        {
+            return AppVersion.HostsOf(ingress.ToDocument());
+        }
+
+        await store.CurrentAsync(stop);
+        throw new UserException($"{store.Name} has no Ingress, and so no hosts; deploy it with a web process");
+    }
+}

@@ -1,0 +1,146 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
+using ControlPlane.Client;
+using ControlPlane.Client.Http;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary>The <c>app</c> commands that only read.</summary>
+internal static class AppReports
+{
+    public static async Task ListAsync(
+        Cluster cluster, bool isAll, bool isJson, Terminal terminal, CancellationToken stop)
+    {
+        var deployments = await cluster.Client.ListAsync(
+            Deployment.Resource, new(isAll ? null : cluster.Namespace, AppVersion.AppLabel), stop);
+        var apps = new List<JsonObject>();
+        foreach (var store in deployments.Items.Select(one => new AppStore(cluster.Client, one.Namespace!,
+            one.ToDocument().Text("metadata", "labels", AppVersion.AppLabel))).Distinct())
+        {
+            try
+            {
+                apps.Add(await StatusOfAsync(store, stop));
+            }
+            catch (UserException damaged)
+            {
+                terminal.Error.WriteLine($"warning: skipped {store.Namespace}/{store.Name}: {damaged.Message}");
+            }
+        }
+
+        Print(terminal, isJson, apps, "namespace", "name", "release", "url");
+    }
+
+    public static async Task StatusAsync(AppSession app, bool isJson, CancellationToken stop)
+    {
+        var status = await StatusOfAsync(app.Store, stop);
+        if (status.Count("processes") == 0) await app.Store.CurrentAsync(stop);
+        var traffic = status["url"] is null ? null : await TrafficOfAsync(app, stop);
+        if (isJson)
+        {
+            status["traffic"] = traffic?.ToJson();
+            app.Terminal.Out.WriteJson(status);
+            return;
+        }
+
+        Print(app.Terminal, false, [status], "name", "release", "url");
+        app.Terminal.Out.WriteLine();
+        Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "command");
+        if (traffic?.Describe() is not { } cells) return;
+        app.Terminal.Out.WriteLine();
+        var row = new JsonObject();
+        foreach (var (label, value) in cells) row[label] = value;
+        Print(app.Terminal, false, [row], [.. cells.Select(cell => cell.Label)]);
+    }
+
+    public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)
+    {
+        await app.Store.CurrentAsync(stop);
+        var releases = (await app.Store.ReleasesAsync(stop)).Select(release => release.ToJson()).Reverse();
+        Print(app.Terminal, isJson, releases, "number", "description", "user", "time");
+    }
+
+    public static async Task ConfigAsync(AppSession app, string? name, bool isJson, CancellationToken stop)
+    {
+        var current = (await app.Store.ReleasesAsync(stop)).LastOrDefault();
+        var values = new JsonObject();
+        var config = await app.Store.ConfigAsync(current?.Version.ConfigSecret, stop);
+        foreach (var (key, value) in config.OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        {
+            if (key == (name ?? key)) values[key] = Encoding.UTF8.GetString(Convert.FromBase64String(value.Text()));
+        }
+
+        if (name is not null && values.Count == 0) throw NotSet(name);
+        if (isJson) app.Terminal.Out.WriteJson(values);
+        else if (name is null) app.Terminal.Out.WriteLines(values.Select(pair => $"{pair.Key}={pair.Value}"));
+        // A script needs the exact value.
+        else if (app.Terminal.IsOutRedirected) app.Terminal.Out.Unescaped.WriteLine(values.Text(name));
+        else app.Terminal.Out.WriteLine(PrintableText.Quote(values.Text(name)));
+    }
+
+    public static UserException NotSet(string name) => new($"{name} is not set; see `controlplane app config get`");
+
+    public static UserException NoProcess(string name, IEnumerable<string> known) =>
+        new($"there is no process \"{name}\"; use one of: {string.Join(", ", known)}");
+
+    /// <returns>Null if the servers or the proxies are too old, or another controller serves the Ingress.</returns>
+    private static async Task<ServiceTraffic?> TrafficOfAsync(AppSession app, CancellationToken stop)
+    {
+        try
+        {
+            var path = ServiceTraffic.Path
+                + QueryString.Of(("namespace", app.Store.Namespace), ("service", app.Store.Name));
+            var body = await app.Cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop)
+                .OrNullIfNotFound();
+            return body is null ? null : ServiceTraffic.Of(JsonNode.Parse(body));
+        }
+        catch (ApiException unknown) when (unknown.Status.Code == 403)
+        {
+            // An older server denies a path that it does not know to all but administrators.
+            return null;
+        }
+    }
+
+    private static async Task<JsonObject> StatusOfAsync(AppStore store, CancellationToken stop)
+    {
+        var release = (await store.ReleasesAsync(stop)).LastOrDefault();
+        var ingress = (await store.ListAsync(IngressView.Resource, stop)).FirstOrDefault(one => one.Name == store.Name);
+        var processes = (await store.ListAsync(Deployment.Resource, stop)).Select(one =>
+        {
+            var process = one.ToDocument().Text("metadata", "labels", AppVersion.ProcessLabel);
+            return new JsonObject
+            {
+                ["process"] = process,
+                ["replicas"] = one.As<Deployment>().Replicas,
+                ["ready"] = one.As<Deployment>().Status.ReadyReplicas,
+                ["command"] = release?.Version.Processes.GetValueOrDefault(process),
+            };
+        });
+        return new()
+        {
+            ["namespace"] = store.Namespace,
+            ["name"] = store.Name,
+            ["release"] = release?.Number,
+            ["image"] = release?.Version.Image,
+            ["url"] = ingress is null ? null : AppAddress.UrlOf(ingress.ToDocument())?.Url.AbsoluteUri,
+            ["hosts"] = new JsonArray([.. AppVersion.HostsOf(ingress?.ToDocument()).Select(host => (JsonNode)host)]),
+            ["processes"] = new JsonArray([.. processes]),
+        };
+    }
+
+    private static void Print(Terminal terminal, bool isJson, IEnumerable<JsonObject> rows, params string[] columns)
+    {
+        string[] header = [.. columns.Select(column => column.ToUpperInvariant())];
+        string[] CellsOf(JsonObject row) => [.. columns.Select(name => $"{row[name] ?? "<none>"}")];
+        if (isJson) terminal.Out.WriteJson(new JsonObject { ["items"] = new JsonArray([.. rows]) });
+        else new TablePrinter(terminal.Out).Print([header, .. rows.Select(CellsOf)]);
+    }
+}

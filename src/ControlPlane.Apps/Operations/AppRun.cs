@@ -1,0 +1,75 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Versions;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary><c>controlplane app run</c>: runs a command with the current release's image and config.</summary>
+internal static class AppRun
+{
+    // Bounds the pod of a client that was killed.
+    private static readonly TimeSpan Lifetime = TimeSpan.FromHours(24);
+
+    public static async Task<int> RunAsync(AppSession app, string[] words, CancellationToken stop)
+    {
+        var version = (await app.Store.CurrentAsync(stop)).Version;
+        var command = words is [var line] ? ["/bin/sh", "-c", CommandOf(line)] : words;
+        return await OnTerminalAsync(app, (pod, openInput, output) =>
+            pod.RunAsync(PodFor(version, words), command, openInput, output, stop));
+
+        string CommandOf(string name) =>
+            version.Processes.GetValueOrDefault(name) ?? AppSchedules.CommandOf(version, name) ?? name;
+    }
+
+    /// <summary>A schedule's command gets the volumes and resources of its scheduled runs.</summary>
+    public static JsonObject PodFor(AppVersion version, string[] words)
+    {
+        var isSchedule = words is [var name] && AppSchedules.CommandOf(version, name) is not null;
+        return version.IdlePod(isSchedule && version.Settings.Of(words[0]) is not null ? words[0] : "run", Lifetime);
+    }
+
+    /// <summary>Connects a command in a pod to this process's streams, and to its terminal if it has one.</summary>
+    public static async Task<int> OnTerminalAsync(AppSession app, Func<OneOffPod, Func<Stream>, Stream, Task<int>> run)
+    {
+        var hasTty = !Console.IsInputRedirected && !Console.IsOutputRedirected && !OperatingSystem.IsWindows();
+        var pod = new OneOffPod(app.Cluster, app.Store, app.Terminal, app.Timeout)
+        {
+            Tty = hasTty ? (Console.WindowWidth, Console.WindowHeight) : null,
+        };
+
+        // On a terminal, the console's own stream edits and echoes lines.
+        await using var input = hasTty ? new FileStream(new SafeFileHandle(0, ownsHandle: false), FileAccess.Read, 0)
+            : Console.OpenStandardInput();
+        await using var output = Console.OpenStandardOutput();
+        var mode = hasTty ? Stty("-g") : null;
+        try
+        {
+            return await run(pod, OpenInput, output);
+        }
+        finally
+        {
+            if (mode is not null) Stty(mode);
+        }
+
+        // Only now, so that Ctrl-C still interrupts the wait for the pod.
+        Stream OpenInput()
+        {
+            if (hasTty) Stty("raw", "-echo");
+            return input;
+        }
+    }
+
+    // stty hides the layout of termios, which differs by operating system. With all three streams redirected, .NET
+    // does not restore the terminal's mode when the child exits.
+    private static string Stty(params string[] arguments)
+    {
+        var start = new ProcessStartInfo("/bin/sh", ["-c", "stty \"$@\" </dev/tty", "sh", .. arguments]);
+        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
+        using var stty = Process.Start(start)!;
+        var result = stty.StandardOutput.ReadToEnd().Trim();
+        stty.WaitForExit();
+        return result;
+    }
+}

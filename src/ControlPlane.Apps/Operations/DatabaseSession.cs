@@ -1,0 +1,183 @@
+using System.Security.Cryptography;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Engines;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Cli.Follow;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary>A command's access to one database of an app, which need no longer be in <c>Appfile.yaml</c>.</summary>
+internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, string Claim)
+{
+    /// <summary>What an import or a restore deletes, for a confirmation.</summary>
+    public string CurrentData => $"the current data of {Engine.Name} of {Store.Namespace}/{Store.Name}";
+
+    private AppStore Store => App.Store;
+
+    private ResourceKey PodKey => Store.KeyOf(Pod.Resource, $"{AppDatabase.NameOf(Store.Name, Engine)}-0");
+
+    public static async Task<DatabaseSession> OpenAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
+    {
+        var key = app.Store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(app.Store.Name, engine));
+        var set = await app.Store.FindOwnAsync(key, stop) ?? throw Missing(app.Store, engine);
+        var volume = set.ToDocument().Items("spec", "template", "spec", "volumes")
+            .FirstOrDefault(one => one.Text("name") == "data");
+        return new(app, engine, volume.Text("persistentVolumeClaim", "claimName"));
+    }
+
+    /// <summary>Keeps the password, so that the app's URL also leads to a new database.</summary>
+    public static async Task DestroyAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
+    {
+        var store = app.Store;
+        var keys = new List<ResourceKey>();
+        foreach (var resource in (ResourceDescriptor[])
+            [Service.Resource, StatefulSet.Resource, PersistentVolumeClaim.Resource, NetworkPolicyView.Resource])
+        {
+            keys.AddRange((await store.ListAsync(resource, stop)).Where(IsPart).Select(one => one.Key));
+        }
+
+        if (keys.Count == 0) throw Missing(store, engine);
+        var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
+        foreach (var key in keys) await store.DeleteAsync(key, stop);
+        await held.UnlockAsync(stop);
+
+        // The next deploy needs the names.
+        var isGone = await Poll.UntilAsync(
+            async () => !(await store.ListAsync(PersistentVolumeClaim.Resource, stop)).Any(IsPart),
+            ProcessFollower.PollInterval * 2, app.Timeout, TimeProvider.System, stop);
+        app.Terminal.Out.WriteLine(isGone ? $"Destroyed {engine.Name} of {store.Name}"
+            : $"The claim is deleted once pod/{AppDatabase.NameOf(store.Name, engine)}-0 has stopped");
+
+        bool IsPart(ResourceObject one) =>
+            one.ToDocument().Text("metadata", "labels", AppLabels.Database) == engine.Name;
+    }
+
+    public async Task<int> ShellAsync(string[] arguments, CancellationToken stop)
+    {
+        await WaitAsync(null, stop);
+        var command = DatabaseEngine.CommandOf(Engine.Shell, arguments);
+        return await AppRun.OnTerminalAsync(
+            App, (pod, openInput, output) => pod.ExecAsync(PodKey, Engine.Name, command, openInput, output, stop));
+    }
+
+    /// <summary>Replaces the file only with a complete dump.</summary>
+    public async Task ExportAsync(string path, CancellationToken stop)
+    {
+        await WaitAsync(null, stop);
+        var id = NewId();
+        var temporary = $"{Path.GetFullPath(path)}.{id}.partial";
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        var file = new FileStream(temporary, options);
+        try
+        {
+            await using (file)
+            {
+                await RunAsync(Engine.Export, [id], Stream.Null, file, $"{path} was not written", stop);
+            }
+
+            AtomicFile.Publish(temporary, path, Durability.PowerLoss);
+        }
+        finally
+        {
+            File.Delete(temporary);
+        }
+
+        App.Terminal.Out.WriteLine($"Exported {ByteSize.Format(new FileInfo(path).Length)} to {path}");
+    }
+
+    public async Task ImportAsync(DatabaseDump dump, CancellationToken stop)
+    {
+        // Two commands, because the first also sees the end of its input if this client is killed.
+        await WaitAsync(null, stop);
+        var id = NewId();
+        var advice = dump.Format == "sql" ? ". If it names other roles, dump it with -Fc or --no-owner --no-acl" : "";
+        var outcome = $"the data is unchanged{advice}";
+        await RunAsync(Engine.Load, [id, dump.Format], dump.Content, Stream.Null, outcome, stop);
+        await RunAsync(Engine.Commit, [id], Stream.Null, Stream.Null, "check the data, and import it again", stop);
+        if (Engine.RestartsAfterImport)
+        {
+            var old = await Store.Client.GetAsync(PodKey, stop);
+            await Store.DeleteAsync(PodKey, stop);
+            await WaitAsync(old.Uid, stop);
+        }
+
+        App.Terminal.Out.WriteLine($"Imported {ByteSize.Format(dump.Content.Length)} into {Engine.Name}");
+    }
+
+    public Task BackUpAsync(CancellationToken stop) => VolumeCopyFollower.CopyAsync(
+        App.Cluster, VolumeBackup.Resource, new JsonObject { ["claim"] = Claim }, null, App.Terminal, stop);
+
+    /// <param name="given"><c>[NAMESPACE/]NAME</c>.</param>
+    /// <exception cref="UserException">It is missing, or this database could not start on it.</exception>
+    public async Task<VolumeBackup> FindBackupAsync(string given, CancellationToken stop)
+    {
+        var parts = given.Split('/', 2);
+        var backup = await Store.Client.GetAsync<VolumeBackup>(
+            parts.Length > 1 ? parts[0] : Store.Namespace, parts[^1], stop);
+        var kind = Claim.Split('.')[^1];
+        if (!backup.Spec.Claim.EndsWith($".{kind}", StringComparison.Ordinal))
+        {
+            throw new UserException($"{parts[^1]} is a backup of the claim {backup.Spec.Claim}; choose one of a "
+                + $"{kind} database from `controlplane get volumebackups`");
+        }
+
+        App.Terminal.Out.WriteLine($"using backup {parts[^1]} of {backup.Metadata.CreationTimestamp:u}");
+        return backup;
+    }
+
+    public async Task RestoreAsync(VolumeBackup backup, CancellationToken stop)
+    {
+        var old = await Store.Client.FindAsync(PodKey, stop);
+        var spec = new JsonObject
+        {
+            ["claim"] = Claim,
+            ["backup"] = backup.Metadata.Name,
+            ["backupNamespace"] = backup.Metadata.Namespace,
+            ["replace"] = true,
+        };
+        await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
+
+        // A pod without a node is not replaced.
+        await WaitAsync(old?.As<Pod>().IsBound == true ? old.Uid : null, stop);
+        App.Terminal.Out.WriteLine($"Restored {Engine.Name}");
+    }
+
+    private static UserException Missing(AppStore store, DatabaseEngine engine) =>
+        new($"the app \"{store.Name}\" has no {engine.Name} in the namespace \"{store.Namespace}\"; add "
+            + $"\"databases: {{{engine.Name}: {{version: {engine.VersionExample}}}}}\" to "
+            + $"{AppSettings.FileName}, and deploy");
+
+    private static string NewId() => RandomNumberGenerator.GetHexString(8, lowercase: true);
+
+    private async Task WaitAsync(string? replacedUid, CancellationToken stop) =>
+        await new DatabaseFollower(await App.ContextAsync(stop), Engine, _ => Task.CompletedTask)
+            .WaitAsync(stop, replacedUid);
+
+    private async Task RunAsync(
+        string script, string[] arguments, Stream input, Stream output, string consequence, CancellationToken stop)
+    {
+        var pod = new OneOffPod(App.Cluster, Store, App.Terminal, App.Timeout);
+        var command = DatabaseEngine.CommandOf(script, arguments);
+        var code = await pod.ExecAsync(PodKey, Engine.Name, command, () => input, output, stop);
+        if (code == 0) return;
+        throw new UserException($"the command in pod/{PodKey.Name} exited with {code}; {consequence}");
+    }
+}

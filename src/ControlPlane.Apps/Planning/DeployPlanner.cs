@@ -1,0 +1,256 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Planning;
+
+/// <summary>
+/// Decides how a directory becomes an image (ADR 172). A flag takes precedence over Appfile.yaml, that over the last
+/// deploy's flags, and those over what the files suggest.
+/// </summary>
+/// <param name="processes">The Procfile's, with <c>--command</c>.</param>
+/// <param name="settings">The content of Appfile.yaml.</param>
+internal sealed partial class DeployPlanner(
+    DeployRequest request, Project project, SortedDictionary<string, string> processes, JsonObject settings)
+{
+    public const string PortFlag = AppVersion.FlagAnnotationPrefix + "port";
+
+    private const string FromFlag = AppVersion.FlagAnnotationPrefix + "from";
+    private const string IsFromDetectedFlag = AppVersion.FlagAnnotationPrefix + "from-detected";
+    private const string MethodFlag = AppVersion.FlagAnnotationPrefix + "method";
+    private const string ByDockerfile = "dockerfile", ByImage = "image", WithoutRecipe = "none";
+
+    // Releases of 0.3 do not record whether their base image was given. These were its defaults.
+    private static readonly string[] DefaultImagesOfV03 =
+    [
+        "golang:1", "mcr.microsoft.com/dotnet/sdk:10.0", "python:3-slim", "node:lts-slim", "ruby:slim", "php:cli",
+        "busybox",
+    ];
+
+    /// <summary>The flags of the app's last deploy. Empty for a new app.</summary>
+    public IReadOnlyDictionary<string, string> Stored { get; init; } = new Dictionary<string, string>();
+
+    public string Namespace { get; init; } = "default";
+
+    /// <summary>Whether the app predates builds. It then gets one only on request.</summary>
+    public bool IsAdopted { get; init; }
+
+    private string? CustomBuild => settings.TextOrNull("build", "command");
+
+    private string? MainCommand => processes.GetValueOrDefault(Procfile.Web)
+        ?? processes.FirstOrDefault(process => process.Key != Procfile.Release).Value;
+
+    // Not by existence: a project may well have a file or directory named "node".
+    public static bool IsArchive(string image) => Path.IsPathFullyQualified(image) || ArchivePath().IsMatch(image);
+
+    /// <exception cref="InputException">The directory does not say how to build or start it.</exception>
+    public DeployPlan Plan()
+    {
+        if (request.Image is { } image) return PlanImage(image);
+        var declared = DeclaredBase();
+        if (settings.TextOrNull("build", "dockerfile") is { } chosen)
+        {
+            if (declared is null && CustomBuild is null) return PlanDockerfile(chosen);
+            throw new InputException($"{AppSettings.FileName}: build.dockerfile excludes build.command, from and "
+                + "--from; remove one of them");
+        }
+
+        var dockerfile = declared is null && CustomBuild is null ? FindDockerfile() : null;
+        if (dockerfile is not null && Stored.GetValueOrDefault(MethodFlag) == ByDockerfile)
+        {
+            return PlanDockerfile(dockerfile);
+        }
+
+        var given = declared ?? (WasBaseGiven() ? StoredBase() : null);
+        var stack = MainCommand is { } command ? StackFor(command, given is not null) : StackWithWeb();
+        var recipe = stack?.Detect(project);
+        var interpreterImage = AppStack.ImageOf(AppStack.ProgramOf(MainCommand ?? ""));
+        var from = given ?? recipe?.BaseImage ?? interpreterImage ?? StoredBase();
+        var canStart = MainCommand is not null || recipe is not null;
+        if (canStart && from is not null) return PlanLayer(stack, recipe, from, isGiven: given is not null);
+        return dockerfile is not null ? PlanDockerfile(dockerfile) : throw Unplannable();
+    }
+
+    private ImagePlan PlanImage(string image)
+    {
+        // The next deploy of the directory builds it as the last one did.
+        var flags = FlagsOf(ByImage);
+        if (Stored.ContainsKey(FromFlag)) flags.Remove(MethodFlag);
+        foreach (var flag in (string[])[MethodFlag, FromFlag, IsFromDetectedFlag])
+        {
+            if (Stored.TryGetValue(flag, out var value)) flags[flag] = value;
+        }
+
+        return new(WithWeb(AppVersion.EntryPoint), flags, image)
+        {
+            Report = [$"No build: releasing {image}"],
+            Warnings = UnusedSettings("--image", ["from"], ["build"]),
+        };
+    }
+
+    private DockerfilePlan PlanDockerfile(string dockerfile)
+    {
+        if (!File.Exists(Path.Combine(request.Directory, dockerfile)))
+        {
+            throw new InputException($"{AppSettings.FileName}: build.dockerfile is \"{dockerfile}\", which does not "
+                + "exist; give a path relative to that file");
+        }
+
+        return new(WithWeb(AppVersion.EntryPoint), FlagsOf(ByDockerfile), dockerfile)
+        {
+            Report = [$"Detected {dockerfile}"],
+            Warnings = UnusedSettings(
+                dockerfile, ["build", "config"], ["build", "cache"], ["build", "cpu"], ["build", "memory"]),
+        };
+    }
+
+    private LayerPlan PlanLayer(AppStack? stack, BuildRecipe? recipe, string from, bool isGiven)
+    {
+        var flags = FlagsOf(stack?.Name ?? WithoutRecipe);
+        flags[FromFlag] = from;
+        flags[IsFromDetectedFlag] = isGiven ? "false" : "true";
+        var web = MainCommand is null ? recipe!.WebCommand : null;
+        var script = CustomBuild ?? recipe?.ScriptOf(usesWebCommand: web is not null) ?? "";
+
+        // The version is the base image's, which a recipe does not choose if one is given.
+        List<string> used = [.. recipe?.Files ?? []];
+        if (!isGiven && recipe?.VersionFile is { } versionFile && !used.Contains(versionFile)) used.Add(versionFile);
+        List<string> report = recipe is null ? [] : [$"Detected {recipe.Title}: {string.Join(", ", used)}"];
+        if (web is not null) report.Add($"web: {web}");
+        if (script.Length == 0) report.Add("No build: the files are deployed as they are");
+        else if (CustomBuild is not null) report.Add($"Building with build.command of {AppSettings.FileName}");
+        return new(web is null ? processes : WithWeb(web), flags, from, script)
+        {
+            Defaults = recipe?.Defaults ?? [],
+            Variables = CustomBuild is null ? recipe?.Variables ?? [] : [],
+            Report = report,
+            Warnings = IgnoredFiles(used, hasRecipe: recipe is not null),
+        };
+    }
+
+    private List<string> IgnoredFiles(List<string> used, bool hasRecipe)
+    {
+        var warnings = new List<string>();
+        var dockerfile = FindDockerfile();
+        if (dockerfile is not null)
+        {
+            warnings.Add($"ignoring {dockerfile}; to build it, set build.dockerfile in {AppSettings.FileName}");
+        }
+
+        // A script of the user's may read any file.
+        var ignored = ProjectFiles.Ignored(project, [.. used, dockerfile]);
+        if (ignored.Count == 0 || CustomBuild is { Length: > 0 }) return warnings;
+        var fields = hasRecipe ? "from or build.command" : "build";
+        var names = string.Join(", ", ignored);
+        warnings.Add($"ignoring {names}; if the app needs that, set {fields} in {AppSettings.FileName}");
+        return warnings;
+    }
+
+    private AppStack? StackFor(string command, bool isBaseGiven)
+    {
+        var wantsBuild = settings.ContainsKey("build");
+        if (IsAdopted && !wantsBuild) return null;
+        var present = AppStack.All.Where(stack => stack != AppStack.Static && stack.Detect(project) is not null);
+
+        // A base image that the user has chosen has the tools of the last build, and maybe no others.
+        if (isBaseGiven && Stored.Count > 0)
+        {
+            var method = Stored.GetValueOrDefault(MethodFlag) ?? AppStack.OfManifest(project)?.Name ?? WithoutRecipe;
+            if (method == WithoutRecipe && !wantsBuild) return AppStack.OfManifest(project);
+            var kept = AppStack.All.FirstOrDefault(stack => stack.Name == method && stack != AppStack.Static);
+            if (kept?.Detect(project) is not null) return kept;
+        }
+
+        var program = AppStack.ProgramOf(command);
+        var named = AppStack.All.FirstOrDefault(stack => stack.Programs.Contains(program));
+        if (named?.Detect(project) is not null) return named;
+        var hasOtherBase = isBaseGiven || AppStack.ImageOf(program) is not null;
+        return AppStack.OfManifest(project) ?? (hasOtherBase && !wantsBuild ? null : present.FirstOrDefault());
+    }
+
+    // Only the first stack counts: the package.json or index.html of a Flask app does not start it.
+    private AppStack? StackWithWeb()
+    {
+        var stack = AppStack.All.FirstOrDefault(one => one.Detect(project) is not null);
+        if (stack != AppStack.Static)
+        {
+            return CustomBuild is null && stack?.Detect(project)?.WebCommand is not null ? stack : null;
+        }
+
+        // Serving the directory of a program would publish its source.
+        var isProgram = FindDockerfile() is not null || ProjectFiles.Ignored(project, ["app.json"]).Count > 0
+            || project.Sources.Any(path => Path.GetExtension(path) is ".php" or ".py" or ".rb" && !path.Contains('/'));
+        return isProgram ? null : stack;
+    }
+
+    private string? DeclaredBase()
+    {
+        if (request.From is not null) return request.From;
+        var from = settings.TextOrNull("from");
+        return from is not null && IsArchive(from) ? Path.GetFullPath(from, request.Directory) : from;
+    }
+
+    private bool WasBaseGiven()
+    {
+        if (Stored.GetValueOrDefault(IsFromDetectedFlag) is { } isDetected) return isDetected == "false";
+        return IsAdopted || CustomBuild is not null || !DefaultImagesOfV03.Contains(Stored.GetValueOrDefault(FromFlag));
+    }
+
+    // Anyone who can edit the app controls this value, so it must not select a local file or the image of another
+    // namespace.
+    private string? StoredBase()
+    {
+        if (Stored.GetValueOrDefault(FromFlag) is not { } last) return null;
+        var isForeign = last.Split('/') is [ImageTag.RegistryHost, var owner, ..] && owner != Namespace;
+        return IsArchive(last) || isForeign
+            ? throw new InputException($"the last deploy used {last}: specify --from again") : last;
+    }
+
+    // Not among the project's files: a .dockerignore often lists it.
+    private string? FindDockerfile() => ((string[])["Dockerfile", "Containerfile"])
+        .FirstOrDefault(name => File.Exists(Path.Combine(request.Directory, name)));
+
+    private Dictionary<string, string> FlagsOf(string method)
+    {
+        var flags = new Dictionary<string, string> { [MethodFlag] = method };
+        if ((request.Port ?? Stored.GetValueOrDefault(PortFlag)) is { } port) flags[PortFlag] = port;
+        return flags;
+    }
+
+    private SortedDictionary<string, string> WithWeb(string command)
+    {
+        var all = new SortedDictionary<string, string>(processes, StringComparer.Ordinal);
+        all.TryAdd(Procfile.Web, command);
+        return all;
+    }
+
+    private List<string> UnusedSettings(string method, params string[][] fields) =>
+    [
+        .. fields.Where(field => settings.At(field) is not null)
+            .Select(field => $"{AppSettings.FileName}: {string.Join('.', field)} has no effect with {method}"),
+    ];
+
+    private InputException Unplannable()
+    {
+        var found = ProjectFiles.Ignored(project, []);
+        var files = found.Count == 0 ? "" : $" ({string.Join(", ", found)})";
+        if (MainCommand is { } command)
+        {
+            return new($"there is no default image for this project{files}: add a Dockerfile, or set --from to an "
+                + $"image that can run \"{command}\"");
+        }
+
+        var path = Path.Combine(request.Directory, nameof(Procfile));
+        var problem = File.Exists(path) ? "has no long-running process" : "does not exist";
+        return new($"{path} {problem}, and no start command was detected{files}. Write a line such as "
+            + "\"web: python3 app.py\" into it, add a Dockerfile, or use --command or --image");
+    }
+
+    [GeneratedRegex(@"^[./]|\.(tgz|tar(\.\w+)?)\z")]
+    private static partial Regex ArchivePath();
+}

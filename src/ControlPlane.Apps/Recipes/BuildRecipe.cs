@@ -1,0 +1,53 @@
+namespace ControlPlane.Apps.Recipes;
+
+/// <summary>How a project is built and started, unless <c>Appfile.yaml</c> or a Procfile says otherwise.</summary>
+/// <param name="Title">What was detected, such as "Node.js with pnpm".</param>
+/// <param name="Command">
+/// A script that runs in <c>/app</c>, or empty for no build. Only <c>/app</c> becomes part of the image. <c>$HOME</c>
+/// is the cache, which must hold nothing that depends on the project's other files.
+/// </param>
+internal sealed record BuildRecipe(string Title, string BaseImage, string Command)
+{
+    /// <summary>
+    /// Sets <c>$native</c> to a cache for compiled packages. They link against the base image's libraries, so it is
+    /// emptied when that image changes.
+    /// </summary>
+    public const string NativeCache = """
+        native=$HOME/native/${BASE_IMAGE##*:}
+        if [ -d "$HOME/native" ] && [ ! -d "$native" ]; then rm -rf "$HOME/native"; fi
+        mkdir -p "$native"
+        """;
+
+    /// <summary>The project files that the recipe honors, apart from <see cref="VersionFile"/>.</summary>
+    public IReadOnlyList<string> Files { get; init; } = [];
+
+    /// <summary>The file that has chosen the tag of <see cref="BaseImage"/>, if any.</summary>
+    public string? VersionFile { get; init; }
+
+    /// <summary>The usual command of <c>web</c>, if the project has one. It relies on the recipe's build.</summary>
+    public string? WebCommand { get; init; }
+
+    /// <summary>Build steps that only <see cref="WebCommand"/> needs, such as installing a server.</summary>
+    public string WebSetup { get; init; } = "";
+
+    /// <summary><c>NAME=value</c> at run time, after any build, unless the base image sets the name.</summary>
+    public IReadOnlyList<string> Defaults { get; init; } = [];
+
+    /// <summary><c>NAME=value</c> during the recipe's own build and afterward. They replace the base image's.</summary>
+    public IReadOnlyList<string> Variables { get; init; } = [];
+
+    /// <summary>Returns the whole build script.</summary>
+    public string ScriptOf(bool usesWebCommand)
+    {
+        var exports = Variables.Select(variable => $"export {Quote(variable)}");
+        string[] steps = [.. exports, Command, usesWebCommand ? WebSetup : ""];
+        return string.Join('\n', steps.Where(step => step.Length > 0));
+    }
+
+    /// <summary>Returns a string as one word of a shell command.</summary>
+    public static string Quote(string word)
+    {
+        var isPlain = word.Length > 0 && word.All(one => char.IsAsciiLetterOrDigit(one) || "./_-=:@".Contains(one));
+        return isPlain ? word : $"'{word.Replace("'", @"'\''")}'";
+    }
+}

@@ -1,0 +1,62 @@
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.Apps.Recipes;
+
+/// <summary>Publishes the root's .NET project, or the only web project of a solution, into <c>/app/out</c>.</summary>
+internal static class DotNetRecipe
+{
+    public static bool IsProject(string path) => Path.GetExtension(path) is ".csproj" or ".fsproj";
+
+    public static BuildRecipe? Detect(Project project)
+    {
+        var projects = project.Sources.Where(IsProject).ToList();
+        var webProjects = projects.FindAll(path => IsWeb(project, path));
+        var chosen = projects.Find(path => !path.Contains('/')) ?? (webProjects is [var only] ? only : null);
+        if (chosen is null) return null;
+
+        var (tag, versionFile) = SdkOf(project, chosen);
+        var command = $"dotnet publish {BuildRecipe.Quote($"./{chosen}")} -o out";
+
+        // All of /app becomes the image's layer, so the intermediate files go elsewhere. SDK 8 added these flags.
+        if (tag is not [< '8', '.', ..]) command += " --artifacts-path \"$TMPDIR/artifacts\" --disable-build-servers";
+        var locks = project.Sources.Where(path => Path.GetFileName(path) == "packages.lock.json").ToList();
+        if (locks.Count > 0) command += " -p:RestoreLockedMode=true";
+
+        // The working directory is the content root, with wwwroot and appsettings.json.
+        var assembly = project.Find(chosen, "<AssemblyName>([^<$]+)<") ?? Path.GetFileNameWithoutExtension(chosen);
+        var start = "cd out && ASPNETCORE_URLS=http://0.0.0.0:$PORT ASPNETCORE_FORWARDEDHEADERS_ENABLED=true "
+            + $"exec dotnet {BuildRecipe.Quote($"{assembly}.dll")}";
+        var isWeb = webProjects.Contains(chosen);
+        return new(isWeb ? "ASP.NET" : ".NET", $"mcr.microsoft.com/dotnet/sdk:{tag}", command)
+        {
+            Files = [chosen, .. locks],
+            VersionFile = versionFile,
+            WebCommand = isWeb ? start : null,
+
+            // global.json may choose an SDK whose image lacks the project's older runtime.
+            Defaults = versionFile == "global.json" ? ["DOTNET_ROLL_FORWARD=Major"] : [],
+        };
+    }
+
+    /// <summary>Whether a project is a web server. Test projects may use the same SDK.</summary>
+    public static bool IsWeb(Project project, string path) =>
+        project.Read(path) is var text && text.Contains("Microsoft.NET.Sdk.Web") && !text.Contains("Test.Sdk");
+
+    private static (string Tag, string? File) SdkOf(Project project, string path)
+    {
+        var sdk = project.ReadJson("global.json").Object("sdk");
+        if (Version.TryParse(sdk.Text("version"), out var pinned))
+        {
+            // The image of a series has only its newest feature band.
+            var isExact = sdk.Text("rollForward").ToLowerInvariant() is "" or "patch" or "latestpatch" or "disable";
+            return (pinned.ToString(isExact && pinned.Build >= 100 ? 3 : 2), "global.json");
+        }
+
+        foreach (var file in (string[])[path, "Directory.Build.props"])
+        {
+            if (project.Find(file, @"<TargetFramework>\s*net([0-9]+\.[0-9])") is { } target) return (target, file);
+        }
+
+        return ("10.0", null);
+    }
+}

@@ -1,0 +1,92 @@
+namespace ControlPlane.Apps.Recipes;
+
+/// <summary>Installs a Python project's packages into <c>/app/.local</c> with pip.</summary>
+internal static class PythonRecipe
+{
+    // A lock file's own tool converts it for pip. The tool stays out of the image.
+    private const string Functions = """
+        export PYTHONUSERBASE=/app/.local PIP_BREAK_SYSTEM_PACKAGES=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+        export PIP_CACHE_DIR="$native/pip" PATH="$PATH:$TMPDIR/tools/bin"
+        pip_install() { python3 -m pip install --user --no-warn-script-location "$@"; }
+        need_tool() {
+          command -v $1 >/dev/null && return
+          python3 -m venv "$TMPDIR/tools"; "$TMPDIR/tools/bin/python" -m pip install --quiet "$@"
+        }
+        """;
+
+    // Many apps are no package: setuptools rejects app.py beside static/ and templates/.
+    private const string InstallProjectOrDependencies = """
+        if ! pip_install .; then
+          echo 'The project cannot be installed as a package; installing only its dependencies'
+          python3 - >"$TMPDIR/requirements.txt" <<'END'
+        import sys
+        try:
+            import tomllib
+        except ImportError:
+            from pip._vendor import tomli as tomllib
+        project = tomllib.load(open("pyproject.toml", "rb")).get("project", {})
+        if "dependencies" not in project:
+            sys.exit("pyproject.toml has no project.dependencies; list them there or in requirements.txt")
+        print("\n".join(project["dependencies"]))
+        END
+          pip_install -r "$TMPDIR/requirements.txt"
+        fi
+        """;
+
+    private const string InstallLocked = """
+        pip_install --no-deps -r "$TMPDIR/requirements.txt"
+        if [ -f pyproject.toml ] && ! pip_install --no-deps . >"$TMPDIR/log" 2>&1; then
+          echo 'The project cannot be installed as a package; only its dependencies are installed'
+        fi
+        """;
+
+    public static BuildRecipe? Detect(Project project)
+    {
+        if (InstallerOf(project) is not var (tool, files, install)) return null;
+        var version = RuntimeVersion.Of(seriesLength: 2,
+            (".python-version", project.Find(".python-version", RuntimeVersion.FirstLine)),
+            ("runtime.txt", project.Find("runtime.txt", RuntimeVersion.FirstLine)),
+            RuntimeVersion.ToolVersion(project, "python"),
+            ("Pipfile", project.Find("Pipfile", """^python_(?:full_)?version *= *["'](.+?)["']""")),
+            ("pyproject.toml", project.Find("pyproject.toml", """^(?:requires-)?python *= *["'](.+?)["']""")));
+        var command = $"{BuildRecipe.NativeCache}\n{Functions}\n{install}";
+        var recipe = new BuildRecipe($"Python with {tool}", $"python:{version.Tag ?? "3"}-slim", command)
+        {
+            Files = files,
+            VersionFile = version.File,
+
+            // Standard output is a pipe, which Python would buffer until the process exits.
+            Defaults = ["PYTHONUNBUFFERED=1"],
+        };
+        return DjangoRecipe.Extend(recipe, project);
+    }
+
+    private static (string Tool, List<string> Files, string Command)? InstallerOf(Project project)
+    {
+        if (project.Has("requirements.txt")) return ("pip", ["requirements.txt"], "pip_install -r requirements.txt");
+        if (project.Has("uv.lock"))
+        {
+            return ("uv", project.Existing("pyproject.toml", "uv.lock"),
+                Locked("uv", "uv export --quiet --frozen --no-dev --no-emit-project --no-hashes --no-editable -o"));
+        }
+
+        if (project.Has("poetry.lock"))
+        {
+            return ("Poetry", project.Existing("pyproject.toml", "poetry.lock"),
+                Locked("poetry poetry-plugin-export", "poetry export --without-hashes -o"));
+        }
+
+        if (project.Has("Pipfile.lock"))
+        {
+            return ("Pipenv", project.Existing("Pipfile", "Pipfile.lock"), Locked("pipenv", "pipenv requirements >"));
+        }
+
+        if (project.Has("pyproject.toml")) return ("pip", ["pyproject.toml"], InstallProjectOrDependencies);
+
+        // django-admin startproject writes no list of dependencies.
+        return DjangoRecipe.Matches(project) ? ("pip", [], "pip_install django") : null;
+    }
+
+    private static string Locked(string packages, string export) =>
+        $"need_tool {packages}\n{export} \"$TMPDIR/requirements.txt\"\n{InstallLocked}";
+}

@@ -1,0 +1,27 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Controllers.Acme;
+
+namespace ControlPlane.Apps.Releases;
+
+/// <summary>Derives an app's URL from its Ingress.</summary>
+internal static class AppAddress
+{
+    public static (Uri Url, string Address)? UrlOf(JsonObject ingress)
+    {
+        var host = ingress.Items("spec", "rules").FirstOrDefault().TextOrNull("host");
+        var hasTls = ingress.Items("spec", "tls").Any(tls => tls.Texts("hosts").Contains(host ?? ""))
+            || ingress.Text("metadata", "annotations", CertifiedHosts.Annotation).Split(',').Contains(host);
+        foreach (var entry in ingress.Items("status", "loadBalancer", "ingress"))
+        {
+            // The built-in controller lists the HTTP port and then the HTTPS port. Others usually list none.
+            var port = entry.Items("ports").ElementAtOrDefault(hasTls ? 1 : 0);
+            if (port.At("error") is not null) continue;
+            var address = entry.TextOrNull("ip") ?? entry.Text("hostname");
+            var name = host?.Replace("*", "www") ?? address;
+            return (new UriBuilder(hasTls ? "https" : "http", name, (int)(port.Number("port") ?? -1)).Uri, address);
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,165 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Releases;
+
+/// <summary>Reads and writes the objects of one app, with the caller's permissions.</summary>
+internal sealed record AppStore(IResourceClient Client, string Namespace, string Name)
+{
+    private const string FieldManager = "controlplane-deploy";
+
+    private static readonly TimeSpan ConflictPause = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The Secret that users may edit. Each release runs on an immutable copy.</summary>
+    public string EnvSecret => $"{Name}-env";
+
+    public ResourceKey KeyOf(ResourceDescriptor resource, string? name = null) =>
+        new(resource, Namespace, name ?? Name);
+
+    public async Task<IReadOnlyList<ResourceObject>> ListAsync(ResourceDescriptor resource, CancellationToken stop) =>
+        (await Client.ListAsync(resource, new(Namespace, $"{AppVersion.AppLabel}={Name}"), stop)).Items;
+
+    /// <summary>Returns the objects of the kinds that only schedules and databases use.</summary>
+    public async Task<List<ResourceKey>> ServiceKeysAsync(CancellationToken stop)
+    {
+        var keys = new List<ResourceKey>();
+        foreach (var resource in (ResourceDescriptor[])
+            [CronJob.Resource, StatefulSet.Resource, NetworkPolicyView.Resource])
+        {
+            var label = resource == CronJob.Resource ? AppLabels.Schedule : AppLabels.Database;
+            try
+            {
+                var found = await Client.ListAsync(resource, new(Namespace, $"{AppLabels.App}={Name},{label}"), stop);
+                keys.AddRange(found.Items.Select(one => one.Key));
+            }
+            catch (ApiException denied) when (denied.Status.Code == 403)
+            {
+                // A role for apps without schedules and databases need not have these kinds.
+                JsonNode? settings = (await ReleasesAsync(stop)).LastOrDefault()?.Version.Settings.Document;
+                if (settings.Count(AppSchedules.Section) + settings.Count(AppDatabase.Section) > 0) throw;
+            }
+        }
+
+        return keys;
+    }
+
+    /// <summary>Returns the retained releases, oldest first.</summary>
+    public async Task<List<AppRelease>> ReleasesAsync(CancellationToken stop)
+    {
+        var query = new ListQuery(Namespace, $"{AppVersion.AppLabel}={Name},{AppRelease.Label}");
+        var stored = await Client.ListAsync(ConfigMap.Resource, query, stop);
+        return [.. stored.Items.Select(AppRelease.Of).OrderBy(release => release.Number)];
+    }
+
+    public async Task<AppRelease> CurrentAsync(CancellationToken stop) => (await ReleasesAsync(stop)).LastOrDefault()
+        ?? throw new UserException($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
+            + "deploy it, or see `controlplane app list`");
+
+    /// <summary>
+    /// Returns the current version. Throws if kubectl or an older client has replaced its image, because a release
+    /// that only changes the config would silently bring the earlier image back.
+    /// </summary>
+    public async Task<AppVersion> RunningAsync(CancellationToken stop)
+    {
+        var (number, version, _, _, _) = await CurrentAsync(stop);
+        foreach (var deployment in await ListAsync(Deployment.Resource, stop))
+        {
+            // Compare digests, because admission may rewrite the registry.
+            var isReplaced = deployment.ToDocument().Items("spec", "template", "spec", "containers").Any(one =>
+                version.NameOf(one.Text("name")) == deployment.Name
+                && one.Text("image").Split('@')[^1] != version.Image.Split('@')[^1]);
+            if (!isReplaced) continue;
+            throw new UserException($"deployment/{deployment.Name} runs another image than the release v{number}; "
+                + $"first deploy the code that you want, or run `controlplane app rollback v{number}`");
+        }
+
+        return version;
+    }
+
+    /// <summary>Returns a Secret's base64 values. Only <see cref="EnvSecret"/> may be missing.</summary>
+    public async Task<JsonObject> ConfigAsync(string? secret, CancellationToken stop)
+    {
+        var found = secret is null ? await Client.FindAsync(KeyOf(Secret.Resource, EnvSecret), stop)
+            : await Client.GetAsync(KeyOf(Secret.Resource, secret), stop);
+        return found?.ToDocument().Object("data")?.DeepClone().AsObject() ?? [];
+    }
+
+    /// <summary>Returns <see cref="EnvSecret"/> with the app's label, given the stored one or null.</summary>
+    public JsonObject EditableConfigOf(JsonObject? stored)
+    {
+        var secret = stored ?? NewObject("v1", "Secret", EnvSecret);
+        secret.Metadata().ObjectOrNew("labels")[AppVersion.AppLabel] = Name;
+        return secret;
+    }
+
+    /// <exception cref="UserException">The object exists, but is not the app's.</exception>
+    public async Task<ResourceObject?> FindOwnAsync(ResourceKey key, CancellationToken stop)
+    {
+        var found = await Client.FindAsync(key, stop);
+        if (found is not null) RequireOwn(key, found);
+        return found;
+    }
+
+    public Task<ResourceObject> CreateAsync(
+        ResourceDescriptor resource, JsonObject document, CancellationToken stop, bool isDryRun = false) =>
+        Client.CreateAsync(resource, Namespace, JsonBytes.Of(document), new(FieldManager, isDryRun), stop);
+
+    /// <param name="change">Returns the wanted object, given the stored one or null. Repeated on a conflict.</param>
+    public Task<ResourceObject> WriteAsync(
+        ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop, bool isDryRun = false)
+    {
+        return Client.RetryOnConflictAsync(key, WriteOnceAsync, stop, pause: ConflictPause);
+
+        Task<ResourceObject> WriteOnceAsync(ResourceObject? existing)
+        {
+            if (existing is null) return CreateAsync(key.Resource, change(null), stop, isDryRun);
+            RequireOwn(key, existing);
+            var wanted = change(existing.ToDocument());
+            return Client.UpdateAsync(key, null, JsonBytes.Of(wanted), new(FieldManager, isDryRun), stop);
+        }
+    }
+
+    /// <summary>Deletes an object with its dependents. By default, a Job would leave its pods behind.</summary>
+    public Task DeleteAsync(ResourceKey key, CancellationToken stop) =>
+        Client.DeleteIfExistsAsync(key, new DeleteQuery(DeletePropagation.Background), stop);
+
+    /// <summary>Creates a PersistentVolumeClaim unless it exists.</summary>
+    public async Task ClaimAsync(string name, string size, CancellationToken stop, bool isDryRun = false)
+    {
+        if (await FindOwnAsync(KeyOf(PersistentVolumeClaim.Resource, name), stop) is not null) return;
+        var claim = NewObject("v1", "PersistentVolumeClaim", name);
+        claim.ObjectOrNew("spec").SetTexts("accessModes", ["ReadWriteOnce"]);
+        claim.ObjectOrNew("spec").ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = size;
+        await CreateAsync(PersistentVolumeClaim.Resource, claim, stop, isDryRun);
+    }
+
+    public JsonObject NewObject(string apiVersion, string kind, string name) => new()
+    {
+        ["apiVersion"] = apiVersion,
+        ["kind"] = kind,
+        ["metadata"] = new JsonObject { ["name"] = name, ["labels"] = new JsonObject { [AppVersion.AppLabel] = Name } },
+    };
+
+    // A deploy must not overwrite an object that only shares a name with the app. Users may have created the editable
+    // Secret with kubectl, so it needs no label.
+    private void RequireOwn(ResourceKey key, ResourceObject item)
+    {
+        if (key == KeyOf(Secret.Resource, EnvSecret)) return;
+        if (item.ToDocument().Text("metadata", "labels", AppVersion.AppLabel) == Name) return;
+        throw new UserException($"{ObjectLabel.Of(item)} exists and does not belong to the app "
+            + $"\"{Name}\"; delete it, or choose another --name");
+    }
+}

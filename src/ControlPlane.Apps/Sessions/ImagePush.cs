@@ -1,0 +1,57 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Cli;
+using ControlPlane.Images;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Sessions;
+
+/// <summary>Pushes images with the credentials of a command's user.</summary>
+internal static class ImagePush
+{
+    /// <summary>The file in which <c>docker login</c> stores credentials.</summary>
+    private static string DockerConfig => Path.Combine(
+        Environment.GetEnvironmentVariable("DOCKER_CONFIG") is { Length: > 0 } directory ? directory
+            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".docker"),
+        "config.json");
+
+    /// <summary>
+    /// Returns a publisher for this host's architecture, or for the server's if this host cannot be a node: an arm64
+    /// Mac often deploys to amd64.
+    /// </summary>
+    public static async Task<ImagePublisher> NewPublisherAsync(
+        Cluster cluster, RegistryAddresses registries, Terminal terminal, CancellationToken stop)
+    {
+        var version = terminal.IsLinux ? null
+            : JsonNode.Parse(await cluster.Connection.FetchAsync(HttpMethod.Get, "/version", cancellationToken: stop));
+        return new(cluster.Connection, registries, DockerConfig)
+        {
+            Target = version.Text("platform").Split('/') is [var os, var cpu] ? new(os, cpu) : ImagePlatform.OfHost,
+        };
+    }
+
+    /// <summary>Pushes with a progress bar, and prints the result.</summary>
+    public static async Task PushAsync(
+        ImagePublisher publisher, PreparedImage image, ImageReference target, Terminal terminal, CancellationToken stop)
+    {
+        var bytes = await ProgressIndicator.ShowAsync(
+            terminal, "pushing", publisher.PushAsync(image, target, stop), bytes: () => publisher.Progress);
+        terminal.Out.WriteLine($"Pushed {target} ({ByteSize.Format(bytes)} uploaded)");
+    }
+
+    /// <exception cref="InputException">The name is invalid.</exception>
+    public static ImageReference ParseName(string flag, string text)
+    {
+        try
+        {
+            return ImageReference.Parse(text);
+        }
+        catch (FormatException wrong)
+        {
+            throw new InputException($"{flag}: {wrong.Message}");
+        }
+    }
+}

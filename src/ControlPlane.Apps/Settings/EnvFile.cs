@@ -1,0 +1,54 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Settings;
+
+/// <summary>Reads config from a <c>.env</c> file. A <c>$</c> is never expanded, because passwords contain it.</summary>
+internal static class EnvFile
+{
+    // The size limit of a Secret.
+    private const int SizeMaxBytes = 1 << 20;
+
+    /// <exception cref="UserException">The file is missing or invalid. The message never quotes a value.</exception>
+    public static List<(string Name, string? Value)> Read(string path)
+    {
+        if (!File.Exists(path)) throw new UserException($"--from-env-file: {path} is not a file");
+        using var file = File.OpenRead(path);
+        var bytes = new byte[SizeMaxBytes + 1];
+        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+        if (count > SizeMaxBytes) throw new UserException($"{path} is larger than 1 MiB; shorten it");
+        if (!TextEncodings.TryDecode(bytes.AsSpan(0, count), out var text) || text.Contains('\0'))
+        {
+            throw new UserException($"{path} has invalid characters; save it as UTF-8");
+        }
+
+        return Parse(text.Replace("\r\n", "\n").Replace('\r', '\n'), path);
+    }
+
+    private static List<(string Name, string? Value)> Parse(string text, string path)
+    {
+        var variables = new List<(string Name, string? Value)>();
+        foreach (Match line in EnvSyntax.Line().Matches(text))
+        {
+            var name = line.Groups["name"];
+            var value = line.Groups["value"];
+            if (line.Groups["invalid"].Success || name.Success != value.Success)
+            {
+                throw new UserException($"{path}:{text.AsSpan(0, line.Index).Count('\n') + 1}: "
+                    + "the line must be NAME=VALUE, with any quotes closed");
+            }
+
+            if (name.Success) variables.Add((name.Value, Unquote(value.Value)));
+        }
+
+        return variables;
+    }
+
+    private static string Unquote(string value) => value switch
+    {
+        ['\'', .. var quoted, _] => quoted.Replace(@"\'", "'"),
+        ['"', .. var quoted, _] => EnvSyntax.Unescape(quoted, dollar: "$"),
+        _ => value.Split(" #")[0].Trim(),
+    };
+}

@@ -1,0 +1,36 @@
+using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Settings;
+
+/// <summary>Reads a line-based file, such as a Procfile, in any Unicode encoding and with any line endings.</summary>
+internal static class LineFile
+{
+    private const int SizeMaxBytes = 64 << 10;
+
+    /// <exception cref="UserException">The file is too large.</exception>
+    public static byte[] ReadBytes(string path)
+    {
+        using var file = File.OpenRead(path);
+        var bytes = new byte[SizeMaxBytes + 1];
+        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+        return count <= SizeMaxBytes ? bytes[..count]
+            : throw new UserException($"{Path.GetFileName(path)} is larger than 64 KiB; shorten it");
+    }
+
+    /// <summary>Returns the trimmed lines without blanks and comments. A missing file has none.</summary>
+    /// <exception cref="UserException">The file is too large, or a line is not text.</exception>
+    public static IEnumerable<(string Place, string Text)> Read(string path)
+    {
+        if (!File.Exists(path)) yield break;
+        var name = Path.GetFileName(path);
+        var isValid = TextEncodings.TryDecode(ReadBytes(path), out var content);
+        foreach (var (index, line) in content.Split(["\r\n", "\r", "\n"], StringSplitOptions.TrimEntries).Index())
+        {
+            if (line is "" or ['#', ..]) continue;
+            yield return line.Contains('\0') || (!isValid && line.Contains('\uFFFD'))
+                ? throw new UserException($"{name}:{index + 1}: invalid characters; save the file as UTF-8")
+                : ($"{name}:{index + 1}", line);
+        }
+    }
+}

@@ -1,0 +1,168 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Versions;
+
+// The pod templates of a version.
+internal sealed partial record AppVersion
+{
+    // $PORT of the other processes, if that of web is only chosen when its pod is scheduled.
+    private const int UnusedPort = 8080;
+
+    /// <summary>Returns the template of a pod that runs a shell command once, with the image and config.</summary>
+    /// <param name="process">Names the container, and selects the settings. It need not be in the Procfile.</param>
+    public JsonObject OneOffTemplate(string process, string command)
+    {
+        var oneOff = this with { Processes = new Dictionary<string, string> { [process] = command } };
+        var template = NewTemplate(process);
+        oneOff.SetVersion(template, process);
+
+        // Without this label, no Deployment or Service of the app selects the pod.
+        template.Metadata().ObjectOrNew("labels").Remove(ProcessLabel);
+        template["spec"]!["restartPolicy"] = "Never";
+        return template;
+    }
+
+    /// <summary>Returns a pod that idles for commands to be executed in it, with the settings of a process.</summary>
+    public JsonObject IdlePod(string process, TimeSpan lifetime)
+    {
+        var pod = OneOffTemplate(process, $"sleep {(long)Math.Ceiling(lifetime.TotalSeconds)}");
+        pod["apiVersion"] = "v1";
+        pod["kind"] = "Pod";
+        pod.Metadata()["generateName"] = $"{NameOf(process)}-";
+        return pod;
+    }
+
+    private JsonObject NewTemplate(string process)
+    {
+        var container = new JsonObject { ["name"] = process };
+        if (!IsAdopted) container["resources"] = JsonNode.Parse("""{"requests": {"cpu": "50m", "memory": "64Mi"}}""");
+        if (process == Procfile.Web)
+        {
+            container["readinessProbe"] = WebProbes.NewProbe(path: null);
+
+            // Keep serving until the proxies have seen that the pod is terminating.
+            container["lifecycle"] = JsonNode.Parse("""{"preStop": {"sleep": {"seconds": 3}}}""");
+        }
+
+        // As PID 1, a process without a handler would ignore SIGTERM.
+        var spec = new JsonObject { ["shareProcessNamespace"] = true, ["containers"] = new JsonArray(container) };
+
+        // An app named "server" would give all others SERVER_PORT=tcp://…, which they may read as a setting.
+        if (!HasLegacyDefaults) spec["enableServiceLinks"] = false;
+        return new()
+        {
+            ["metadata"] = new JsonObject
+            {
+                ["labels"] = LabelsOf(process),
+                ["annotations"] = new JsonObject { [RuntimeLabels.Runtime] = "images" },
+            },
+            ["spec"] = spec,
+        };
+    }
+
+    private void SetVersion(JsonObject template, string process, JsonObject? oldSettings = null)
+    {
+        var container = template.Items("spec", "containers").FirstOrDefault(one => one.Text("name") == process)
+            ?? throw new UserException(
+                $"deployment/{NameOf(process)} has no container \"{process}\"; restore that name, or delete it");
+        var annotations = template.Metadata().ObjectOrNew("annotations");
+        annotations[VersionAnnotation] = VersionOf(process);
+        var applied = Settings.Of(process)?.DeepClone().AsObject() ?? [];
+        applied["adopted"] = IsAdopted;
+        annotations[SettingsAnnotation] = applied.ToJsonString();
+        container["image"] = Image;
+        SetConfig(container);
+        SetUser(template.ObjectOrNew("spec"), container);
+        ApplySettings(template.ObjectOrNew("spec"), container, Settings.Of(process), oldSettings);
+        ProcessCommand.Set(container, Processes[process]);
+        if (process != Procfile.Web)
+        {
+            // As on Heroku, code that all processes share can read it.
+            if (!HasLegacyDefaults) SetItem(container, "env", "PORT", "value", $"{(Port == 0 ? UnusedPort : Port)}");
+            return;
+        }
+
+        WebProbes.Set(annotations, container, Settings.Of(process).At("health"), oldSettings.At("health"), CheckedHost);
+        if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
+        else annotations.Remove(DynamicPorts.Annotation);
+        SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
+        SetItem(container, "ports", PortName, "containerPort", Port == 0 ? null : JsonValue.Create(Port));
+    }
+
+    private static JsonObject? AppliedSettingsOf(JsonObject? deployment) => JsonNode.Parse(
+        deployment.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation) ?? "{}") as JsonObject;
+
+    private string ClaimOf(string volume) => $"{Name}.volume-{volume}";
+
+    private void SetConfig(JsonObject container)
+    {
+        var source = container.Items("envFrom").FirstOrDefault(one => one.Text("secretRef", "name") is var name
+            && (name == $"{Name}-env" || name.StartsWith(SnapshotPrefix(Name), StringComparison.Ordinal)));
+
+        // Inserted first, because a later source takes precedence, and the user's own sources should.
+        if (source is null) (container["envFrom"] ??= new JsonArray()).AsArray().Insert(0, source = []);
+        source["secretRef"] =
+            new JsonObject { ["name"] = ConfigSecret ?? $"{Name}-env", ["optional"] = ConfigSecret is null };
+    }
+
+    // The user follows the image, because it owns /app. A container's own runAsUser takes precedence.
+    private void SetUser(JsonObject pod, JsonObject container)
+    {
+        if (UserId is null && IsAdopted) return;
+        var security = pod.ObjectOrNew("securityContext");
+        security["runAsUser"] = UserId;
+        security["runAsNonRoot"] = UserId > 0;
+
+        // With these fields, the pod meets the Pod Security level "restricted".
+        var restricted = JsonNode.Parse("""{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}""");
+        if (UserId > 0)
+        {
+            security["seccompProfile"] ??= new JsonObject { ["type"] = "RuntimeDefault" };
+            container["securityContext"] ??= restricted;
+        }
+        else if (JsonNode.DeepEquals(container["securityContext"], restricted))
+        {
+            container.Remove("securityContext");
+        }
+    }
+
+    // Applies only the settings that differ from the last deploy's, so that a user's edits of the others stay.
+    private void ApplySettings(JsonObject pod, JsonObject container, JsonObject? settings, JsonObject? old)
+    {
+        bool HasChanged(string key) => !JsonNode.DeepEquals(settings.At(key), old.At(key));
+        JsonObject Resources(string kind) => container.ObjectOrNew("resources").ObjectOrNew(kind);
+        if (HasChanged("cpu")) Resources("requests")["cpu"] = settings.At("cpu")?.ToString() ?? "50m";
+        if (HasChanged("memory"))
+        {
+            var memory = settings.At("memory")?.ToString();
+            Resources("requests")["memory"] = memory ?? "64Mi";
+            if (memory is null) Resources("limits").Remove("memory");
+            else Resources("limits")["memory"] = memory;
+        }
+
+        if (!HasChanged("volumes")) return;
+        foreach (var (name, _) in (old.Object("volumes") ?? []).Concat(settings.Object("volumes") ?? []))
+        {
+            var path = settings.TextOrNull("volumes", name, "path");
+            var claim = path is null ? null : new JsonObject { ["claimName"] = ClaimOf(name) };
+            SetItem(pod, "volumes", name, "persistentVolumeClaim", claim);
+            SetItem(container, "volumeMounts", name, "mountPath", path);
+        }
+    }
+
+    /// <summary>Sets a field of a list's named item, or removes the item if the value is null.</summary>
+    public static void SetItem(JsonObject container, string list, string name, string field, JsonNode? value)
+    {
+        var item = container.Items(list).FirstOrDefault(one => one.Text("name") == name);
+        if (value is null) (container[list] as JsonArray)?.Remove(item);
+        else if (item is not null) item[field] = value;
+        else (container[list] ??= new JsonArray()).AsArray().Add(Entry());
+
+        JsonNode Entry() => new JsonObject { ["name"] = name, [field] = value };
+    }
+}

@@ -1,0 +1,215 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Versions;
+
+/// <summary>One version of an app, and the objects that run it. Pure.</summary>
+/// <param name="Image">Pinned by digest, so that <c>rollout undo</c> returns to the same files.</param>
+/// <param name="Processes">Shell commands by process name, or <see cref="EntryPoint"/>.</param>
+/// <param name="Port">The value of <c>$PORT</c>, or 0 to let the scheduler choose a host port.</param>
+internal sealed partial record AppVersion(
+    string Name, string Namespace, string Image, IReadOnlyDictionary<string, string> Processes, int Port)
+{
+    public const string AppLabel = AppLabels.App, ProcessLabel = AppLabels.Process;
+
+    /// <summary>The command of a process that runs the image's own entry point, without a shell.</summary>
+    public const string EntryPoint = "";
+
+    /// <summary>The pod annotation that holds <see cref="VersionOf"/>.</summary>
+    public const string VersionAnnotation = "controlplane.dev/app-version";
+
+    /// <summary>The template annotation of <c>kubectl rollout restart</c>.</summary>
+    public const string RestartAnnotation = "kubectl.kubernetes.io/restartedAt";
+
+    /// <summary>Followed by a flag's name, the Deployment annotation that stores the flag's last value.</summary>
+    public const string FlagAnnotationPrefix = "controlplane.dev/deploy-";
+
+    // On the template, so that it is reverted with it.
+    private const string SettingsAnnotation = "controlplane.dev/app-settings";
+
+    private const string PortName = StartupRequest.PortName;
+
+    /// <summary>The flags that the next deploy defaults to, by annotation.</summary>
+    public IReadOnlyDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>The host of the first rule, or null to keep that of an existing Ingress.</summary>
+    public string? Host { get; init; }
+
+    /// <summary>If not empty, replaces all hosts of the Ingress.</summary>
+    public IReadOnlyList<string> Hosts { get; init; } = [];
+
+    public AppSettings Settings { get; init; } = new(new JsonObject());
+
+    /// <summary>The immutable copy of the config, or null before it is made.</summary>
+    public string? ConfigSecret { get; init; }
+
+    /// <summary>The UID that owns <c>/app</c> and runs the processes, or null to leave it to the image.</summary>
+    public long? UserId { get; init; }
+
+    /// <summary>Whether the app predates releases. It then gets no default build, user or requests.</summary>
+    public bool IsAdopted { get; init; }
+
+    /// <summary>
+    /// Whether 0.3 or earlier first deployed the app. Its pods then get the variables of Services, only <c>web</c> gets
+    /// <c>$PORT</c>, and its workers overlap with their successors.
+    /// </summary>
+    public bool HasLegacyDefaults { get; init; }
+
+    /// <summary>The host that checks of <c>web</c> ask for, or null for no check. Not stored.</summary>
+    public string? CheckedHost { get; init; }
+
+    public IEnumerable<(string Name, string Size)> Claims => (Settings.Document.Object("processes") ?? [])
+        .SelectMany(process => process.Value.Object("volumes") ?? [])
+        .Select(volume => (ClaimOf(volume.Key), volume.Value.At("size")?.ToString() ?? "1Gi"));
+
+    /// <summary>Whether a new Service gets no cluster IP, which a rootless node could not serve.</summary>
+    public bool IsHeadless { get; init; }
+
+    public bool HasWeb => Processes.ContainsKey(Procfile.Web);
+
+    public IEnumerable<string> LongRunning => Processes.Keys.Where(process => process != Procfile.Release);
+
+    /// <summary>Applies <c>--host</c>: one replaces the first host, and several replace all.</summary>
+    public AppVersion WithHosts(IReadOnlyList<string> given) => given switch
+    {
+        [] => this,
+        [var only] => this with { Host = only, Hosts = [] },
+        _ => this with { Host = null, Hosts = given },
+    };
+
+    public string NameOf(string process) => $"{Name}-{process}";
+
+    public static string SnapshotPrefix(string app) => $"{app}.config-";
+
+    public static bool PredatesReleases(JsonObject deployment) => AppliedSettingsOf(deployment).Flag("adopted") ?? true;
+
+    /// <summary>Returns the <see cref="VersionOf"/> in a Deployment's template.</summary>
+    public static string VersionIn(JsonObject deployment) =>
+        deployment.Text("spec", "template", "metadata", "annotations", VersionAnnotation);
+
+    public static List<string> HostsOf(JsonObject? ingress) =>
+        [.. ingress.Items("spec", "rules").Select(rule => rule.Text("host")).Where(host => host != "").Distinct()];
+
+    public static UserException NoDeployment(string name) =>
+        new($"deployment/{name} does not exist; deploy the app again");
+
+    public static JsonObject Scale(JsonObject? deployment, string name, long replicas)
+    {
+        if (deployment is null) throw NoDeployment(name);
+        deployment.ObjectOrNew("spec")["replicas"] = replicas;
+        return deployment;
+    }
+
+    /// <summary>Hashes all that a process runs with. It identifies the pods of this version.</summary>
+    public string VersionOf(string process) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(
+        $"{Image}\n{Port}\n{Processes[process]}\n{ConfigSecret}\n{Settings.Of(process)?.ToJsonString()}")), 0, 6);
+
+    /// <summary>Returns the objects of a first deploy.</summary>
+    public IEnumerable<JsonObject> NewObjects(TimeSpan timeout)
+    {
+        foreach (var part in AppDatabase.AllOf(this).SelectMany(database => database.NewObjects())) yield return part;
+        foreach (var schedule in AppSchedules.NewObjects(this)) yield return schedule;
+        if (Processes.ContainsKey(Procfile.Release)) yield return ReleaseJob(timeout);
+        var withHost = this with { CheckedHost = HostsOf(IngressOf(null))[0] };
+        foreach (var process in LongRunning) yield return withHost.DeploymentOf(process, null);
+        if (!HasWeb) yield break;
+        yield return ServiceOf(null);
+        yield return IngressOf(null);
+    }
+
+    public JsonObject ReleaseJob(TimeSpan timeout)
+    {
+        var template = NewTemplate(Procfile.Release);
+        template["spec"]!["restartPolicy"] = "Never";
+        SetVersion(template, Procfile.Release);
+        return NewObject("batch/v1", "Job", NameOf(Procfile.Release), Procfile.Release, new()
+        {
+            // A failed migration needs a person, not a retry.
+            ["backoffLimit"] = 0,
+            ["activeDeadlineSeconds"] = (long)Math.Ceiling(timeout.TotalSeconds),
+            ["template"] = template,
+        });
+    }
+
+    /// <param name="existing">Modified and returned. Unchanged settings do not overwrite a user's edits.</param>
+    public JsonObject DeploymentOf(string process, JsonObject? existing)
+    {
+        var deployment = existing ?? NewObject("apps/v1", "Deployment", NameOf(process), process, new()
+        {
+            ["selector"] = new JsonObject { ["matchLabels"] = LabelsOf(process) },
+            ["strategy"] = RolloutOrder.Overlapping(),
+
+            // Without a probe, surviving for a moment is the only sign of health.
+            ["minReadySeconds"] = process == Procfile.Web ? 1 : 3,
+            ["template"] = NewTemplate(process),
+        });
+        var annotations = deployment.Metadata().ObjectOrNew("annotations");
+        foreach (var (key, value) in Flags) annotations[key] = value;
+        if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
+        if (existing is null && process != Procfile.Web && !HasLegacyDefaults)
+        {
+            annotations[RolloutOrder.StopFirstAnnotation] = "true";
+        }
+
+        RolloutOrder.SetStrategy(deployment, hasVolume: Settings.Of(process).Object("volumes") is { Count: > 0 });
+        var old = AppliedSettingsOf(existing);
+
+        // Applied only when the setting changes, so that `app scale` outlasts a deploy.
+        if (Settings.Of(process).Number("replicas") is { } replicas && replicas != old.Number("replicas"))
+        {
+            Scale(deployment, NameOf(process), replicas);
+        }
+
+        SetVersion(deployment.Object("spec", "template")!, process, old);
+        return deployment;
+    }
+
+    public JsonObject ServiceOf(JsonObject? existing)
+    {
+        var port = new JsonObject { ["name"] = PortName, ["port"] = 80, ["targetPort"] = PortName };
+        var spec = new JsonObject { ["selector"] = LabelsOf(Procfile.Web), ["ports"] = new JsonArray(port) };
+        if (IsHeadless) spec["clusterIP"] = "None";
+        return existing ?? NewObject("v1", "Service", Name, Procfile.Web, spec);
+    }
+
+    /// <param name="existing">Modified and returned. Only its hosts change.</param>
+    public JsonObject IngressOf(JsonObject? existing)
+    {
+        var ingress = existing ?? NewObject("networking.k8s.io/v1", "Ingress", Name, Procfile.Web, []);
+        var service = new JsonObject { ["name"] = Name, ["port"] = new JsonObject { ["name"] = PortName } };
+        var path = new JsonObject { ["path"] = "/", ["pathType"] = "Prefix" };
+        path.ObjectOrNew("backend")["service"] = service;
+        var rules = ingress.ObjectOrNew("spec")["rules"] ??= new JsonArray(new JsonObject
+        {
+            // Browsers and curl resolve these names to the local host without DNS.
+            ["host"] = Namespace == "default" ? $"{Name}.localhost" : $"{Name}.{Namespace}.localhost",
+            ["http"] = new JsonObject { ["paths"] = new JsonArray(path) },
+        });
+        if (Host is not null && !HostsOf(ingress).Contains(Host)) rules[0]!["host"] = Host;
+        if (Hosts.Count == 0) return ingress;
+        ingress["spec"]!["rules"] = new JsonArray([.. Hosts.Distinct().Select(host =>
+        {
+            // A host keeps its rule, which a user may have edited. A new host gets a copy of the first.
+            var rule = (rules.Items().FirstOrDefault(one => one.Text("host") == host) ?? rules[0]!).DeepClone();
+            rule["host"] = host;
+            return rule;
+        })]);
+        return ingress;
+    }
+
+    private JsonObject LabelsOf(string process) => new() { [AppLabel] = Name, [ProcessLabel] = process };
+
+    private JsonObject NewObject(string apiVersion, string kind, string name, string process, JsonObject spec) => new()
+    {
+        ["apiVersion"] = apiVersion,
+        ["kind"] = kind,
+        ["metadata"] = new JsonObject { ["name"] = name, ["namespace"] = Namespace, ["labels"] = LabelsOf(process) },
+        ["spec"] = spec,
+    };
+}

@@ -1,0 +1,64 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Cli;
+
+/// <summary>A command's connection to a cluster.</summary>
+internal sealed class Cluster : IDisposable
+{
+    /// <param name="contextOf">
+    /// Returns the kubeconfig context of a server, for a hint to kubectl users. Optional.
+    /// </param>
+    public Cluster(ClientConfig config, string? @namespace, Terminal terminal, Func<Uri, string?>? contextOf = null)
+    {
+        var hinted = config.Servers[0];
+        Namespace = string.IsNullOrEmpty(@namespace) ? config.Namespace : @namespace;
+        HasExplicitNamespace = !string.IsNullOrEmpty(@namespace);
+        Warnings = new(terminal.Error);
+        Connection = new(config)
+        {
+            OnWaiting = text =>
+            {
+                terminal.Error.WriteLine(text);
+                var server = Connection!.CurrentServer;
+                if (server == hinted || contextOf?.Invoke(server) is not { } context) return;
+                hinted = server;
+                terminal.Error.WriteLine("kubectl does not fail over; to switch it too, run: kubectl "
+                    + $"config use-context {context}");
+            },
+            OnWarning = Warnings.Print,
+        };
+        Client = new(Connection);
+        Discovery = new(Connection);
+        Logs = new(Connection);
+    }
+
+    public ApiConnection Connection { get; }
+
+    public HttpResourceClient Client { get; }
+
+    public ResourceDiscovery Discovery { get; }
+
+    public PodLogs Logs { get; }
+
+    /// <summary>Prints the server's warnings.</summary>
+    public WarningPrinter Warnings { get; }
+
+    /// <summary>The namespace in effect.</summary>
+    public string Namespace { get; }
+
+    /// <summary>Whether <c>-n</c> was given.</summary>
+    public bool HasExplicitNamespace { get; }
+
+    /// <summary>Resolves a resource name typed by the user.</summary>
+    /// <exception cref="UserException">There is no such resource. The message suggests similar names.</exception>
+    public async Task<ResourceDescriptor> ResourceAsync(string typed, CancellationToken cancellationToken) =>
+        await Discovery.FindByUserInputAsync(typed, cancellationToken)
+        ?? throw new UserException("the server doesn't have a resource "
+            + $"type \"{typed}\"{Hints.DidYouMean(typed, Discovery.NamesForSuggestions())}");
+
+    public void Dispose() => Connection.Dispose();
+}

@@ -1,0 +1,43 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Cli;
+
+/// <summary>Formats errors for users.</summary>
+internal static class ErrorFormatter
+{
+    /// <summary>
+    /// Formats a status as <c>Error from server (NotFound): …</c>, like kubectl, and adds a next step if the server
+    /// gives none.
+    /// </summary>
+    public static PrintableText Of(ApiStatus status)
+    {
+        var remedy = status.Reason switch
+        {
+            "Unauthorized" when !status.Message.Contains(';') =>
+                "; the kubeconfig's certificate or token was not accepted: use the one that "
+                + "`controlplane dev` or `init` wrote for this cluster",
+            "ServiceUnavailable" => "; the servers have no leader or are starting: try again in a moment",
+            "Timeout" => "; the change may or may not have been applied: check before retrying",
+            _ => "",
+        };
+        var reason = status.Reason.Length == 0 ? "" : $" ({status.Reason})";
+        PrintableText error = $"Error from server{reason}: {PrintableText.Quote(status.Message)}{remedy}";
+        if (status is not { Reason: "Conflict", Details.Causes: [{ Reason: "FieldManagerConflict" }, ..] })
+        {
+            return error;
+        }
+
+        return $"{error}\nOther managers own these fields. Remove them from the manifest, set them to their current "
+            + $"values, or take them over with --force-conflicts";
+    }
+
+    /// <summary>Formats the failure of a command as <c>error: …</c>.</summary>
+    public static PrintableText Of(Exception failure)
+    {
+        if (failure is not UserException known) return $"error: {PrintableText.Quote(failure.Message)}";
+        PrintableText text = $"error: {PrintableText.Quote(known.Summary)}";
+        foreach (var line in known.Details) text = $"{text}\n{PrintableText.Quote(line)}";
+        return text;
+    }
+}

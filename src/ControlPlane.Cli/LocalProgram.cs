@@ -1,0 +1,37 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Cli;
+
+/// <summary>Runs programs that are installed on the user's machine.</summary>
+internal static class LocalProgram
+{
+    /// <summary>Runs a program to completion.</summary>
+    /// <param name="failure">The prefix of the error message if it fails.</param>
+    /// <param name="missing">The error message if it is not installed.</param>
+    /// <returns>Its standard output.</returns>
+    /// <exception cref="UserException">It failed, or is not installed.</exception>
+    public static async Task<string> RunAsync(
+        ProcessStartInfo start, string failure, string missing, CancellationToken cancellationToken)
+    {
+        start.RedirectStandardOutput = true;
+        start.RedirectStandardError = true;
+        try
+        {
+            using var process = Process.Start(start)!;
+            await using var kill = cancellationToken.Register(() => process.Kill(entireProcessTree: true));
+            var errors = process.StandardError.ReadToEndAsync(cancellationToken);
+            var output = await process.StandardOutput.ReadToEndAsync(cancellationToken);
+            await process.WaitForExitAsync(cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (process.ExitCode == 0) return output;
+            var report = $"{output.Trim()}\n{(await errors).Trim()}".Trim();
+            throw new UserException($"{failure}:", report.ReplaceLineEndings("\n").Split('\n'));
+        }
+        catch (Win32Exception)
+        {
+            throw new UserException(missing);
+        }
+    }
+}

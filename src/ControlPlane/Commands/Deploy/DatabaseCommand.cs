@@ -1,0 +1,114 @@
+using System.CommandLine;
+using ControlPlane.Api.Documents;
+using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Engines;
+using ControlPlane.Apps.Operations;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Cli;
+using ControlPlane.Commands.Objects;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Commands.Deploy;
+
+/// <summary><c>controlplane app db</c>: works with the data of an app's databases.</summary>
+/// <param name="define">Gives a command the flags of all <c>app</c> commands, and its action.</param>
+internal sealed class DatabaseCommand(
+    Terminal terminal, Func<Command, Func<AppSession, ParseResult, CancellationToken, Task<int>>, Command> define)
+{
+    private readonly Argument<string> _engine = new("DATABASE") { Description = "postgres or redis" };
+
+    public Command Build() => new CommandWithExamples("db", "Work with the databases of Appfile.yaml.", """
+        controlplane app db shell postgres
+        controlplane app db export postgres shop.dump
+        controlplane app db restore postgres
+        """)
+    {
+        Shell(), Export(), Import(), Backup(), Restore(), Destroy(),
+    };
+
+    private Command Shell()
+    {
+        var words = new Argument<string[]>("ARGUMENT") { Description = "For psql or redis-cli, after --" };
+        return define(new("shell", "Open psql or redis-cli.") { _engine, words }, async (app, parsed, stop) =>
+            await (await OpenAsync(app, parsed, stop)).ShellAsync(parsed.GetValue(words) ?? [], stop));
+    }
+
+    private Command Export()
+    {
+        var file = new Argument<string>("FILE") { Description = "Gets a dump for pg_restore, or an RDB file" };
+        return Define(new("export", "Write the data to a local file.") { _engine, file },
+            (database, parsed, stop) => database.ExportAsync(parsed.GetValue(file)!, stop));
+    }
+
+    private Command Import()
+    {
+        var file = new Argument<string>("FILE") { Description = "From pg_dump, as custom, tar or SQL, or an RDB file" };
+        var confirmation = new Confirmation(terminal);
+        var command = new Command("import", "Replace the data with that of a local file.")
+        {
+            _engine, file, confirmation.Option,
+        };
+        return Define(command, async (database, parsed, stop) =>
+        {
+            await using var dump = DatabaseDump.Open(parsed.GetValue(file)!, database.Engine);
+            await confirmation.RequireAsync(parsed, database.CurrentData, stop);
+            await database.ImportAsync(dump, stop);
+        });
+    }
+
+    private Command Backup() => Define(new("backup", "Back up the data now.") { _engine },
+        (database, _, stop) => database.BackUpAsync(stop));
+
+    private Command Restore()
+    {
+        var backup = new Option<string?>("--backup")
+        {
+            Description = "The VolumeBackup (default: the database's last one)",
+            HelpName = "[NAMESPACE/]NAME",
+        };
+        var confirmation = new Confirmation(terminal);
+        var command = new Command("restore", "Replace the data with that of a backup.")
+        {
+            _engine, backup, confirmation.Option,
+        };
+        return Define(command, async (database, parsed, stop) =>
+        {
+            var name = parsed.GetValue(backup)
+                ?? (await VolumeCommand.LastBackupAsync(database.App.Cluster, database.Claim, stop)).Text("name");
+            var chosen = await database.FindBackupAsync(name, stop);
+            await confirmation.RequireAsync(parsed, database.CurrentData, stop);
+            await database.RestoreAsync(chosen, stop);
+        });
+    }
+
+    private Command Destroy()
+    {
+        var confirm = new Option<string?>("--confirm") { Description = "The app's name, again", HelpName = "NAME" };
+        var command = new Command("destroy", "Delete a database with its data. Its backups stay.") { _engine, confirm };
+        return define(command, async (app, parsed, stop) =>
+        {
+            var engine = EngineOf(parsed);
+            if (parsed.GetValue(confirm) != app.Store.Name)
+            {
+                throw new InputException($"this deletes the data of {engine.Name}; add --confirm {app.Store.Name}");
+            }
+
+            await DatabaseSession.DestroyAsync(app, engine, stop);
+            return ExitCode.Success;
+        });
+    }
+
+    private Command Define(Command command, Func<DatabaseSession, ParseResult, CancellationToken, Task> handle) =>
+        define(command, async (app, parsed, stop) =>
+        {
+            await handle(await OpenAsync(app, parsed, stop), parsed, stop);
+            return ExitCode.Success;
+        });
+
+    private Task<DatabaseSession> OpenAsync(AppSession app, ParseResult parsed, CancellationToken stop) =>
+        DatabaseSession.OpenAsync(app, EngineOf(parsed), stop);
+
+    private DatabaseEngine EngineOf(ParseResult parsed) =>
+        DatabaseEngine.All.FirstOrDefault(engine => engine.Name == parsed.GetValue(_engine))
+        ?? throw new InputException($"\"{parsed.GetValue(_engine)}\" is not a database; use postgres or redis");
+}

@@ -1,0 +1,249 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Controllers.Ingresses;
+using ControlPlane.Harness;
+using ControlPlane.Platform;
+using ControlPlane.Tests.Controllers;
+using ControlPlane.Tests.InMemory;
+
+namespace ControlPlane.Tests.Apps;
+
+/// <summary>The processes have no replicas, so a rollout is complete once the reconcilers have converged.</summary>
+public sealed class AppReleaserTests
+{
+    private const string First = "v1 one.test shop-old=one shop-web=one env=one history=one";
+    private const string Second = "v2 two.test shop-new=two shop-web=two env=two history=one,two";
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact(Explicit = true)]
+    public async Task A_client_that_is_killed_after_any_write_leaves_one_whole_release()
+    {
+        var states = new List<string>();
+        for (var isKilled = true; isKilled;)
+        {
+            var app = new App();
+            await app.ReleaseAsync("one", "old");
+            var left = states.Count + 1;
+            app.AfterWrite = _ => app.Client.IsUnavailable = --left == 0;
+            isKilled = await Record.ExceptionAsync(() => app.ReleaseAsync("two", "new")) is IOException;
+            foreach (var lease in app.Api.All(Lease.Resource)) await new ReleaseLock(app.Api, lease).RecoverAsync(Stop);
+            states.Add(await app.StateAsync());
+            Assert.DoesNotContain(PendingChanges.Annotation, app.Api.Dump());
+        }
+
+        Assert.Equal([First, Second], states.Distinct());
+        Assert.True(states.Count(state => state == Second) > 3, "no client was killed after its commit");
+    }
+
+    [Fact]
+    public async Task A_commit_whose_response_is_lost_succeeds()
+    {
+        var app = new App();
+        await app.ReleaseAsync("one", "old");
+        app.AfterWrite = key =>
+        {
+            if (key.Name == "shop.v2" && app.Api.Find(key) is not null) throw ApiErrors.ServiceUnavailable("election");
+        };
+        await app.ReleaseAsync("two", "new");
+        Assert.Equal(Second, await app.StateAsync());
+    }
+
+    [Fact]
+    public async Task A_restart_stops_a_process_with_a_volume_first_although_its_last_deploy_did_not()
+    {
+        var app = new App();
+        var version = App.VersionOf("one", "old");
+        version.Settings.Of("web")!["volumes"] = JsonNode.Parse("""{"data": {"path": "/data"}}""");
+        await app.Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(version, [], "")), Stop);
+        var store = new AppStore(app.Api, "ns", "shop");
+        var key = store.KeyOf(Deployment.Resource, "shop-web");
+        await store.WriteAsync(key, deployment =>
+        {
+            RolloutOrder.SetStrategy(deployment!, hasVolume: false);
+            return deployment!;
+        }, Stop);
+        await app.Releaser.RestartAsync(["web"], Stop);
+        Assert.Equal("Recreate", app.Api.Find(key)!.ToDocument().Text("spec", "strategy", "type"));
+    }
+
+    [Fact]
+    public async Task A_host_of_another_namespace_is_rejected_before_anything_changes()
+    {
+        var app = new App();
+        app.Api.Create(IngressClassView.Resource, IngressManifests.ForClass(isDefault: true));
+        await app.ReleaseAsync("one", "old");
+        var other = App.VersionOf("two", "new") with { Namespace = "default" };
+        app.Api.Create(IngressView.Resource, other.IngressOf(null));
+        var error = await Assert.ThrowsAsync<UserException>(() => app.ReleaseAsync("two", "new"));
+        Assert.Matches("two.test belongs to another namespace.*\nNothing was rolled out", error.Message);
+        Assert.Equal(First, await app.StateAsync());
+    }
+
+    [Fact]
+    public async Task An_image_that_was_set_outside_a_release_is_not_replaced_silently()
+    {
+        var app = new App();
+        await app.ReleaseAsync("one", "old");
+        var store = app.Releaser.Store;
+        await store.WriteAsync(store.KeyOf(Deployment.Resource, "shop-web"),
+            old => App.VersionOf("hotfix", "old").DeploymentOf("web", old), Stop);
+        var error = await Assert.ThrowsAsync<UserException>(() => store.RunningAsync(Stop));
+        Assert.Contains("app rollback v1", error.Message);
+        await app.Releaser.RollBackAsync(1, Stop);
+        Assert.Equal("one", (await store.RunningAsync(Stop)).Image);
+    }
+
+    [Fact]
+    public async Task The_last_ten_releases_keep_their_image_and_config()
+    {
+        var app = new App();
+        for (var number = 1; number <= 12; number++) await app.ReleaseAsync($"r{number:00}", "old");
+        Assert.Equal((10, 11), (app.Api.All(ConfigMap.Resource).Count, app.Api.All(Secret.Resource).Count));
+        Assert.DoesNotContain("r02", app.Api.Dump());
+        await Assert.ThrowsAsync<UserException>(() => app.Releaser.RollBackAsync(2, Stop));
+        await app.Releaser.RollBackAsync(3, Stop);
+        Assert.StartsWith("v13 r12.test shop-old=r03 shop-web=r03 env=r03", await app.StateAsync());
+    }
+
+    [Fact]
+    public async Task Pruning_keeps_a_config_Secret_while_another_workload_uses_it()
+    {
+        var app = new App();
+        var secret = (await app.ReleaseAsync("one", "old")).Version.ConfigSecret!;
+        var job = app.Api.Create(CronJob.Resource, JsonNode.Parse($$"""
+            {"metadata": {"name": "monthly", "namespace": "ns"}, "spec": {"schedule": "@monthly", "suspend": true,
+              "jobTemplate": {"spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [
+                {"name": "c", "image": "one", "envFrom": [{"secretRef": {"name": "{{secret}}"} }]}]} } } } } }
+            """)!.AsObject());
+        await app.ReleaseAsync("two", "old");
+        await app.Releaser.DropReleasesAsync(1, Stop);
+        Assert.Equal(2, Assert.Single(await app.Releaser.Store.ReleasesAsync(Stop)).Number);
+        Assert.NotNull(app.Api.Find<Secret>("ns", secret));
+
+        app.Api.Delete(job.Key);
+        await app.Releaser.DropReleasesAsync(1, Stop);
+        Assert.Null(app.Api.Find<Secret>("ns", secret));
+    }
+
+    // The file has the objects that the binary of 0.3 created, scaled to zero.
+    [Fact]
+    public async Task The_next_deploy_of_an_app_of_0_3_only_adds_the_check_and_protects_its_volume()
+    {
+        var app = new App();
+        var stored = JsonNode.Parse(Repository.Read("tests/ControlPlane.Tests/Apps/app-of-0.3.json")).Items();
+        foreach (var item in stored)
+        {
+            item.Metadata()["namespace"] = "ns";
+            var kind = KindTable.Served.All.First(one => one.Kind.Kind == item.Text("kind"));
+            app.Api.Create(kind, item.DeepClone().AsObject());
+        }
+
+        var before = Specs();
+        var old = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
+
+        // A deploy knows only the directory, not the app's age.
+        var request = new ReleaseRequest(old with { HasLegacyDefaults = false }, [], "", Migrates: false);
+        await app.Releaser.ReleaseAsync(() => Task.FromResult(request), Stop);
+        Assert.Equal(
+            [
+                "shop-store.strategy.type=Recreate",
+                "shop-web.template.metadata.annotations.controlplane.dev/startup-request=shop.localhost/",
+                "shop-web.template.spec.containers.readinessProbe.failureThreshold=10",
+                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.name=Host",
+                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.name=X-Forwarded-Proto",
+                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.value=https",
+                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.value=shop.localhost",
+                "shop-web.template.spec.containers.readinessProbe.timeoutSeconds=5",
+            ],
+            Specs().Except(before).Order(StringComparer.Ordinal));
+        Assert.All(before.Except(Specs()), removed => Assert.Matches(@"^shop-store\.strategy|readinessProbe", removed));
+        Assert.DoesNotContain(RolloutOrder.StopFirstAnnotation, app.Api.Dump());
+
+        // Pods that each release creates anew keep the old defaults too, unlike those of a new app.
+        var next = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
+        Assert.DoesNotMatch("enableServiceLinks|\"PORT\"", next.ReleaseJob(TimeSpan.Zero).ToJsonString());
+        var ofNewApp = request.Version.ReleaseJob(TimeSpan.Zero).ToJsonString();
+        Assert.Matches("\"PORT\".*\"enableServiceLinks\":false", ofNewApp);
+
+        List<string> Specs() =>
+        [
+            .. app.Api.All(Deployment.Resource).Concat(app.Api.All(IngressView.Resource))
+                .SelectMany(one => Flatten(one.ToDocument()["spec"], one.Name)),
+        ];
+
+        static IEnumerable<string> Flatten(JsonNode? node, string path) => node switch
+        {
+            JsonObject map => map.SelectMany(pair => Flatten(pair.Value, $"{path}.{pair.Key}")),
+            JsonArray list => list.SelectMany(item => Flatten(item, path)),
+            _ => [$"{path}={node}"],
+        };
+    }
+
+    private sealed class App
+    {
+        private readonly ControllerStage _stage = new(TimeProvider.System);
+
+        public App() => Client = new(Api)
+        {
+            AfterWrite = key =>
+            {
+                if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
+                AfterWrite(key);
+            },
+        };
+
+        public TestApi Api => _stage.Api;
+
+        public FaultInjectingClient Client { get; }
+
+        public Action<ResourceKey> AfterWrite { get; set; } = _ => { };
+
+        public AppReleaser Releaser => new(new ReleaseContext(
+            new AppStore(Client, "ns", "shop"), null!, "dana", TerminalWriter.Null, TerminalWriter.Null,
+            TimeSpan.FromSeconds(20)));
+
+        public static AppVersion VersionOf(string image, string worker) =>
+            new("shop", "ns", image, new Dictionary<string, string> { ["web"] = "serve", [worker] = "work" }, 8080)
+            {
+                Hosts = [$"{image}.test"],
+                IsHeadless = true,
+                Settings = new(JsonNode.Parse(
+                    $$"""{"processes": {"web": {"replicas": 0}, "{{worker}}": {"replicas": 0} } }""")!.AsObject()),
+            };
+
+        public Task<AppRelease> ReleaseAsync(string image, string worker) => Releaser.ReleaseAsync(
+            () => Task.FromResult(new ReleaseRequest(VersionOf(image, worker), new() { [image] = "eA==" }, "")), Stop);
+
+        public async Task<string> StateAsync()
+        {
+            _stage.Run("collect");
+            var store = new AppStore(Api, "ns", "shop");
+            return string.Join(' ', [
+                $"v{(await store.CurrentAsync(Stop)).Number}",
+                .. Api.All<IngressView>("ns").Single().Hosts,
+                .. Api.All(Deployment.Resource).Select(one => $"{one.Name}={ImageOf(one)}"),
+                $"env={(await store.ConfigAsync(null, Stop)).Single().Key}",
+                $"history={string.Join(',', Api.All(ReplicaSet.Resource).Select(ImageOf).Distinct().Order())}",
+            ]);
+
+            static string ImageOf(ResourceObject one) =>
+                one.ToDocument().Items("spec", "template", "spec", "containers").Single().Text("image");
+        }
+    }
+}

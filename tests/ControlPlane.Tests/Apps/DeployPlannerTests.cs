@@ -1,0 +1,217 @@
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Sources;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Harness;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Tests.Apps;
+
+/// <summary>Directories are written as <c>NAME=CONTENT|NAME</c>.</summary>
+public sealed class DeployPlannerTests : IDisposable
+{
+    private const string Express = """package.json={"scripts": {"start": "node ."}}""";
+    private const string Django = "manage.py=setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings') django";
+    private const string WebSdk = "Microsoft.NET.Sdk.Web <TargetFramework>net8.0<";
+
+    private readonly Scratch _scratch = new();
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _scratch.Dispose();
+
+    [Theory]
+    [InlineData($"{Django}|{Express}|runtime.txt=python-3.12.4", "python:3.12.4-slim", "collectstatic", "gunicorn")]
+    [InlineData($"{Django}|pyproject.toml|uv.lock", "python:3-slim", "uv export", "gunicorn")]
+    [InlineData("pyproject.toml|package.json|Procfile=web: python3 a.py", "python:3-slim", "pip_install .", "a.py")]
+    [InlineData("Gemfile=ruby '3.3.1'|bin/rails|config/application.rb|Dockerfile", "ruby:3.3.1", "assets", "rails")]
+    [InlineData("Gemfile|package.json|Procfile=web: bundle exec puma", "ruby:latest", "bundle install", "puma")]
+    [InlineData($"{Express}|pnpm-lock.yaml=lockfileVersion: '6.0'|.nvmrc=22", "node:22-slim", "pnpm@8", "pnpm start")]
+    [InlineData("""package.json={"packageManager": "yarn@4.1.0+sha1.0"}|server.js""",
+        "node:lts-slim", "@yarnpkg/cli-dist@4.1.0", "node")]
+    [InlineData("go.mod|cmd/api/a.go=package main|cmd/tool/a.go=package main", "golang:1", "go build", "bin/api")]
+    [InlineData($"a b/A.csproj={WebSdk}|b/B.csproj", "mcr.microsoft.com/dotnet/sdk:8.0", "'./a b/A.csproj'", "A.dll")]
+    [InlineData("public/index.html|Procfile=release: true", "busybox", "", "-h /app/public/")]
+    public void A_project_gets_its_image_build_and_start_command(string files, string image, string build, string web)
+    {
+        var plan = Assert.IsType<LayerPlan>(Plan(files));
+        Assert.Equal(image, plan.From);
+        Assert.Contains(build, plan.BuildScript);
+        Assert.Contains(web, plan.Processes[Procfile.Web]);
+    }
+
+    [Theory]
+    [InlineData(1, "v20.11.1", "20.11.1")]
+    [InlineData(1, "20.x", "20")]
+    [InlineData(1, "^18.2 || ^20.1.0", "20")]
+    [InlineData(1, "~20.1.3", "20.1")]
+    [InlineData(1, ">=18", null)]
+    [InlineData(1, ">=18 <21.0.0", "20")]
+    [InlineData(1, "lts/Iron", "iron")]
+    [InlineData(2, ">=3.9, <3.13", "3.12")]
+    [InlineData(2, ">=3.9,<4.0", "3")]
+    [InlineData(2, "==3.11.*", "3.11")]
+    [InlineData(2, "~> 3.2.0", "3.2")]
+    [InlineData(2, "ruby-3.1.2", "3.1.2")]
+    public void A_range_gives_its_newest_series(int seriesLength, string range, string? tag) =>
+        Assert.Equal(new(tag, "file"), RuntimeVersion.Of(seriesLength, ("other", "pypy3.9"), ("file", range)));
+
+    [Fact]
+    public void Ignored_project_files_are_named()
+    {
+        var plan = Plan($"{Express}|package-lock.json|yarn.lock|app.json|Dockerfile|.nvmrc=system");
+        Assert.Equal("Detected Node.js with npm: package.json, package-lock.json", plan.Report[0]);
+        Assert.Matches("^ignoring Dockerfile;.*ignoring .nvmrc, app.json, yarn.lock;", string.Concat(plan.Warnings));
+    }
+
+    [Theory]
+    [InlineData("index.html|index.php", "no start command was detected")]
+    [InlineData("""requirements.txt|index.html|package.json={"scripts": {"build": "x"}}""", "no start command")]
+    [InlineData("pom.xml|Procfile=web: java -jar a.jar", "no default image for this project (pom.xml)")]
+    [InlineData("Appfile.yaml=build: {dockerfile: missing}", "build.dockerfile is \"missing\"")]
+    public void A_directory_without_a_method_is_rejected(string files, string message) =>
+        Assert.Contains(message, Assert.Throws<InputException>(() => Plan(files)).Message);
+
+    [Theory]
+    [InlineData("Dockerfile|index.html")]
+    [InlineData("Dockerfile|.dockerignore=Dockerfile|requirements.txt|app.py")]
+    [InlineData($"{Express}|ci/Dockerfile|Appfile.yaml=build: {{dockerfile: ci/Dockerfile}}")]
+    public void A_Dockerfile_is_built_on_request_or_as_the_last_resort(string files) =>
+        Assert.Equal(AppVersion.EntryPoint, Assert.IsType<DockerfilePlan>(Plan(files)).Processes[Procfile.Web]);
+
+    [Fact]
+    public void An_app_keeps_its_Dockerfile_when_a_project_file_appears() =>
+        Assert.IsType<DockerfilePlan>(Plan(Express, Plan("Dockerfile").Flags));
+
+    [Fact]
+    public void A_detected_image_is_detected_again_and_a_given_one_stays()
+    {
+        var detected = Plan("Procfile=web: busybox httpd").Flags;
+        var given = Plan("Procfile=web: busybox httpd", from: "busybox").Flags;
+        Assert.Equal("busybox", FromOf(Plan("Procfile=web: ./start", detected)));
+        Assert.Equal("node:lts-slim", FromOf(Plan(Express, detected)));
+        Assert.Equal("node:lts-slim", FromOf(Plan(Express, FlagsOfV03("busybox"))));
+        Assert.Equal("busybox", FromOf(Plan(Express, given)));
+    }
+
+    [Theory]
+    [InlineData($"web/A.csproj={WebSdk}|Procfile=web: dotnet out/A.dll", "own/runtime", "")]
+    [InlineData("Gemfile|Dockerfile|Procfile=web: busybox httpd", "busybox", "")]
+    [InlineData("requirements.txt|package.json|Procfile=web: npm start", "own/both", "requirements.txt")]
+    [InlineData("go.mod|Appfile.yaml=build: {command: make}|Procfile=web: a", "node:lts-slim", "make")]
+    public void An_app_of_the_last_release_keeps_its_image_and_build(string files, string image, string build)
+    {
+        var first = Assert.IsType<LayerPlan>(Plan(files, FlagsOfV03(image)));
+        var second = Assert.IsType<LayerPlan>(Plan(files, first.Flags));
+        Assert.All([first, second], plan =>
+        {
+            Assert.Equal(image, plan.From);
+            Assert.Equal(build.Length == 0, plan.BuildScript.Length == 0);
+            Assert.Contains(build, plan.BuildScript);
+        });
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Secrets_that_Git_ignores_stay_out_unless_there_is_a_dockerignore(bool isRepository)
+    {
+        Write(".gitignore=.env*\n!.env.example\n*.pem\n/dist\nsecrets/\nvendor|.env.local|.env.example|a/deploy.pem|"
+            + "ca.pem=BEGIN CERTIFICATE|dist/app.js|secrets/token|test.key|vendor/x/key.pem");
+        File.CreateSymbolicLink(_scratch["shared"], "../shared");
+        if (isRepository) await BinaryProcess.RunAsync("git", _scratch.DirectoryPath, null, ["init", "-q"]);
+        var request = new DeployRequest(_scratch.DirectoryPath);
+        var all = AppFiles.List(request.Directory, Stop);
+
+        var files = await FileSelection.SelectAsync(request, Stop);
+        Assert.Equal([".env.local", "a/deploy.pem", "secrets", "secrets/token"], all.Except(files.Paths));
+        Assert.Matches(
+            ": .env.local, a/deploy.pem, secrets;.*: ca.pem, dist, vendor;.*: shared;", string.Concat(files.Warnings));
+        Assert.Equal(all, (await FileSelection.SelectAsync(request with { IsCommit = true }, Stop)).Paths);
+        Write(".dockerignore=.dockerignore");
+        Assert.Equal(all, (await FileSelection.SelectAsync(request, Stop)).Paths);
+    }
+
+    [Fact]
+    public async Task A_secret_that_only_a_submodule_ignores_stays_out()
+    {
+        Write(".env|theme/.gitignore=.env|theme/.env|theme/page.html");
+        await BinaryProcess.RunAsync("git", _scratch.DirectoryPath, null, ["init", "-q"]);
+        await BinaryProcess.RunAsync("git", _scratch["theme"], null, ["init", "-q"]);
+        var files = await FileSelection.SelectAsync(new(_scratch.DirectoryPath), Stop);
+        Assert.Equal([".env", "theme", "theme/.gitignore", "theme/page.html"], files.Paths);
+    }
+
+    [Fact]
+    public void A_prebuilt_image_in_between_does_not_change_how_the_directory_is_built()
+    {
+        var byDockerfile = Plan("Dockerfile").Flags;
+        Assert.IsType<DockerfilePlan>(Plan(Express, AfterImage(byDockerfile)));
+        Assert.Equal("own/node", FromOf(Plan(Express, AfterImage(Plan(Express, from: "own/node").Flags))));
+        Assert.Equal("own/node", FromOf(Plan(Express, AfterImage(FlagsOfV03("own/node")))));
+
+        Dictionary<string, string> AfterImage(Dictionary<string, string> stored)
+        {
+            var request = new DeployRequest(_scratch.DirectoryPath) { Image = "shop:2" };
+            return new DeployPlanner(request, new(request.Directory, []), [], []) { Stored = stored }.Plan().Flags;
+        }
+    }
+
+    [Fact]
+    public void An_image_keeps_the_processes_and_settings_unless_its_directory_has_some()
+    {
+        Write("project/Procfile=web: serve\nworker: work|elsewhere/notes|project/Appfile.yaml={hosts: [a.example], "
+            + "from: base, processes: {web: {volumes: {data: {path: /data}}}}, "
+            + "schedules: {nightly: {schedule: '@daily', command: clean}}}");
+        var first = AppDefinition.Read(new(_scratch["project"]));
+        var current = new AppVersion("shop", "default", "shop:1", first.Processes, 80) { Settings = first.Settings };
+        var request = new DeployRequest(_scratch["elsewhere"]) { Image = "shop:2" };
+
+        var kept = AppDefinition.Read(request).OrThatOf(current, request);
+        Assert.Equal(["worker"], kept.Processes.Keys);
+        Assert.Equal(["processes", "schedules"], kept.Settings.Document.Select(section => section.Key));
+
+        Write("elsewhere/Appfile.yaml");
+        var replaced = AppDefinition.Read(request).OrThatOf(current, request);
+        Assert.Empty(replaced.Processes);
+        Assert.Empty(replaced.Settings.Document);
+    }
+
+    [Theory]
+    [InlineData("Appfile")]
+    [InlineData("appfile.yml")]
+    [InlineData("Appfile.json")]
+    public void A_misspelled_Appfile_is_found_unless_the_real_one_exists(string name)
+    {
+        Write($"{name}|Appfile.rb");
+        Assert.Equal([name], AppSettings.MisspelledFilesIn(_scratch.DirectoryPath));
+        Write("Appfile.yaml");
+        Assert.Empty(AppSettings.MisspelledFilesIn(_scratch.DirectoryPath));
+    }
+
+    private static string FromOf(DeployPlan plan) => Assert.IsType<LayerPlan>(plan).From;
+
+    private static Dictionary<string, string> FlagsOfV03(string image) =>
+        new() { ["controlplane.dev/deploy-from"] = image };
+
+    private DeployPlan Plan(string files, Dictionary<string, string>? stored = null, string? from = null)
+    {
+        Write(files);
+        var directory = _scratch.DirectoryPath;
+        var processes = Procfile.Read(_scratch["Procfile"]);
+        var settings = AppSettings.Read(directory, processes.Keys);
+        var project = new Project(directory, AppFiles.List(directory, Stop));
+        var request = new DeployRequest(directory) { From = from };
+        return new DeployPlanner(request, project, processes, settings.Document) { Stored = stored ?? [] }.Plan();
+    }
+
+    private void Write(string files)
+    {
+        foreach (var file in files.Split('|').Select(one => one.Split('=', 2)))
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(_scratch[file[0]])!);
+            File.WriteAllText(_scratch[file[0]], file is [_, var content] ? content : "");
+        }
+    }
+}
