@@ -6,6 +6,7 @@ using ControlPlane.Dashboard.Live;
 using ControlPlane.Dashboard.Login;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Dashboard.Usage;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Actions;
 
@@ -25,20 +26,20 @@ internal sealed record ObjectAction(string Name, string Label, string Command, A
 
 /// <summary>The write that an action performs.</summary>
 /// <param name="Permission">The permission without which the action is not offered.</param>
-internal abstract record ActionChange(DashboardPermission Permission);
+internal abstract record ActionChange(ViewerPermission Permission);
 
 internal sealed record PatchChange(ResourceKey Key, PatchKind Kind, JsonNode Patch)
-    : ActionChange(DashboardPermission.On("patch", Key));
+    : ActionChange(ViewerPermission.On("patch", Key));
 
 internal sealed record CreateChange(ResourceDescriptor Resource, string Namespace, JsonObject Document)
-    : ActionChange(new DashboardPermission("create", Resource, Namespace));
+    : ActionChange(new ViewerPermission("create", Resource, Namespace));
 
-internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange(DashboardPermission.On("delete", Key));
+internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange(ViewerPermission.On("delete", Key));
 
 /// <summary>Releases an earlier version of an app again.</summary>
 internal sealed record RollbackChange(AppKey App, int Number)
-    : ActionChange(new DashboardPermission("update", Deployment.Resource, App.Namespace));
+    : ActionChange(new ViewerPermission("update", Deployment.Resource, App.Namespace));
 
 /// <summary>Cordons a node and evicts its pods.</summary>
 internal sealed record DrainChange(string Node)
-    : ActionChange(new DashboardPermission("create", Pod.Resource, null, Subresource: "eviction"));
+    : ActionChange(new ViewerPermission("create", Pod.Resource, null, Subresource: "eviction"));

@@ -15,6 +15,7 @@ using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Actions;
 

@@ -1,8 +1,8 @@
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
-using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Objects;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Actions;
 

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;
 

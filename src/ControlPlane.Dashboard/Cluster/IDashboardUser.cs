@@ -3,6 +3,7 @@ using System.Net.WebSockets;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;
 
@@ -24,13 +25,13 @@ public interface IDashboardUser
     IManifestApplier Manifests { get; }
 
     /// <summary>Returns whether the user has a permission now. Fast.</summary>
-    bool May(DashboardPermission permission);
+    bool May(ViewerPermission permission);
 
     /// <summary>Returns the 403 for a permission that the user lacks.</summary>
-    ApiException DenialOf(DashboardPermission permission);
+    ApiException DenialOf(ViewerPermission permission);
 
     /// <exception cref="ApiException">403.</exception>
-    void Require(DashboardPermission permission)
+    void Require(ViewerPermission permission)
     {
         if (!May(permission)) throw DenialOf(permission);
     }

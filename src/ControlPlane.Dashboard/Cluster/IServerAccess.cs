@@ -1,16 +1,12 @@
+using ControlPlane.Health.Objects;
+
 namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>Server data and operations that the dashboard needs beyond the API objects.</summary>
-public interface IServerAccess
+public interface IServerAccess : IServerHealth
 {
     /// <summary>Returns the current status of servers, certificates and plug-ins.</summary>
     Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken);
-
-    /// <summary>The admission webhooks whose last call from this server failed, in a stable order.</summary>
-    IEnumerable<FailingWebhook> FailingWebhooks => [];
-
-    /// <summary>The problems of the servers and of the cluster's backups, in a stable order.</summary>
-    IEnumerable<ClusterProblem> Problems => [];
 
     /// <summary>Returns the user who wrote a revision, or null if unknown.</summary>
     string? WriterOf(long revision);

@@ -2,6 +2,7 @@ using System.Globalization;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;
 
@@ -6,7 +7,7 @@ namespace ControlPlane.Dashboard.Cluster;
 internal sealed class VisibleCluster(IDashboardUser user)
 {
     // Every decision that the last result depends on, including those for its buttons.
-    private ConcurrentDictionary<DashboardPermission, bool> _decisions = [];
+    private ConcurrentDictionary<ViewerPermission, bool> _decisions = [];
     private ClusterSnapshot? _whole;
     private ClusterSnapshot? _visible;
 
@@ -21,7 +22,7 @@ internal sealed class VisibleCluster(IDashboardUser user)
         }
 
         var decisions = _decisions = [];
-        Func<DashboardPermission, bool> decide = user.May;
+        Func<ViewerPermission, bool> decide = user.May;
         _whole = whole;
         return _visible = whole.Filter(permission => decisions.GetOrAdd(permission, decide));
     }

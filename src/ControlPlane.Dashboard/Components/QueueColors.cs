@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Components;
 

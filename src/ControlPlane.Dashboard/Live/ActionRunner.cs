@@ -6,6 +6,7 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Live;
 
@@ -57,8 +58,8 @@ internal sealed class ActionRunner(
     private async Task<ActionResponse> EditAsync(
         IDashboardUser user, ResourceObject item, ActionRequest request, CancellationToken cancellationToken)
     {
-        user.Require(DashboardPermission.On("patch", item.Key));
-        if (request.Do == "revert") user.Require(DashboardPermission.On("list", item.Key));
+        user.Require(ViewerPermission.On("patch", item.Key));
+        if (request.Do == "revert") user.Require(ViewerPermission.On("list", item.Key));
         var patch = request.Do == "revert" ? await history.UndoAsync(item, request.Revision, cancellationToken)
             : MergePatch.Between(sources.FromYaml(request.Before ?? ""), sources.FromYaml(request.After ?? ""));
         var after = await user.Client.PatchAsync(item.Key, null, PatchKind.Merge, Bytes(patch),

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Live;
 
@@ -64,7 +65,7 @@ internal sealed class OpenPage(
             // The page shows earlier versions too, which the API returns only to a list.
             foreach (var verb in (string[])["get", "list"])
             {
-                var permission = DashboardPermission.On(verb, about);
+                var permission = ViewerPermission.On(verb, about);
                 if (user.May(permission)) continue;
                 var denial = user.DenialOf(permission).Message;
                 return _view.Denial == denial ? _view : _blank with { Denial = denial };

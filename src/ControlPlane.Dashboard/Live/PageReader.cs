@@ -4,6 +4,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Dashboard.Usage;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Live;
 

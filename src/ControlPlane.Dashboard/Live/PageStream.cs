@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 
@@ -39,7 +40,7 @@ internal sealed class PageStream(
         HttpContext context, PageView view, DashboardSession session, CancellationToken cancellationToken)
     {
         var past = view.At is { } at && revisions.Find(at) is { } moment
-            ? await cluster.ReadAsync(moment, cancellationToken) : null;
+            ? await cluster.ReadAsync(moment.Revision, moment.Time, cancellationToken) : null;
         var page = Join(view, session, past);
         try
         {
@@ -51,6 +52,7 @@ internal sealed class PageStream(
             // The browser reconnects when the stream ends.
             while (session.IsActive && !reader.IsOutdated(view))
             {
+                if (session.User.IsAdministrator && past is null) cluster.RequestSurvey();
                 var sections = await page.RenderAsync(cancellationToken);
                 var steps = string.Concat(texts.Zip(sections, (text, lines) => text.StepsTo(lines)));
                 if (steps.Length > 0 || time.GetUptime() - sentAt >= KeepAliveInterval)

@@ -7,6 +7,7 @@ using ControlPlane.Api.Wire;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Login;
+using ControlPlane.Health.Objects;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
@@ -53,7 +54,7 @@ internal sealed class ShellEndpoint(
         }
     }
 
-    private static DashboardPermission Exec(ResourceKey pod) => DashboardPermission.On("create", pod, "exec");
+    private static ViewerPermission Exec(ResourceKey pod) => ViewerPermission.On("create", pod, "exec");
 
     private async Task RunAsync(
         IDashboardUser user, ResourceKey? target, string container, WebSocket browser,

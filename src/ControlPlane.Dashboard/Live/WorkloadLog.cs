@@ -6,6 +6,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Health.Objects;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
@@ -99,7 +100,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         }
     }
 
-    private static DashboardPermission PermissionFor(PageView view)
+    private static ViewerPermission PermissionFor(PageView view)
     {
         // The pods of a workload are in its namespace, and those of a cluster-scoped object can be in any.
         var place = view.App?.Namespace ?? view.About?.Namespace;

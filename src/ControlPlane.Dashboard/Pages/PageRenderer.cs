@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 using Microsoft.AspNetCore.Components;
 using Microsoft.AspNetCore.Components.Web;
 using Microsoft.Extensions.Logging;

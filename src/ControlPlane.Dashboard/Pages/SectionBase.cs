@@ -1,4 +1,4 @@
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 using Microsoft.AspNetCore.Components;
 
 namespace ControlPlane.Dashboard.Pages;

@@ -8,7 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Sizing;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Usage;
 

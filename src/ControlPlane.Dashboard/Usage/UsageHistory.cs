@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Resources;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Usage;
 

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Dashboard.Usage;

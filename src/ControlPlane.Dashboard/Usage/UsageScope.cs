@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Sizing;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Usage;
 

@@ -6,7 +6,6 @@ using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
 using Microsoft.AspNetCore.Builder;
@@ -32,7 +31,7 @@ internal sealed class DashboardHost : IAsyncDisposable
         new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{ticket}");
 
     /// <exception cref="UserException">The port is in use.</exception>
-    public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
+    public static async Task<DashboardHost> StartAsync(IPEndPoint listen, ServerAccess access,
         ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {
         var app = WebListener.Build(listen, identity, log);
@@ -44,7 +43,7 @@ internal sealed class DashboardHost : IAsyncDisposable
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),
                 ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
-                new ServerAccess(api, store, identity), api.UsageHistory),
+                access, api.UsageHistory),
             identity.Dashboard, TimeProvider.System, stopping.Token);
         app.MapSingleSignOn(api.Oidc is { } oidc ? new DashboardSignOn(oidc, identity.Dashboard) : null);
         await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);

@@ -7,6 +7,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Server.Hosting;
@@ -24,9 +25,9 @@ internal sealed class DashboardUser(ApiServerHost api, Caller caller) : IDashboa
 
     public IManifestApplier Manifests => new DashboardApplier(api, caller);
 
-    public bool May(DashboardPermission permission) => api.Authorizer.Allows(caller, RequestFor(permission));
+    public bool May(ViewerPermission permission) => api.Authorizer.Allows(caller, RequestFor(permission));
 
-    public ApiException DenialOf(DashboardPermission permission) => Denials.Of(caller, RequestFor(permission));
+    public ApiException DenialOf(ViewerPermission permission) => Denials.Of(caller, RequestFor(permission));
 
     public Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command, WebSocket browser,
         CancellationToken cancellationToken) =>
@@ -46,6 +47,6 @@ internal sealed class DashboardUser(ApiServerHost api, Caller caller) : IDashboa
 
     public IDisposable? WatchRevocation(Action onRevoked) => api.Revocations.Watch(caller, onRevoked);
 
-    private static AccessRequest RequestFor(DashboardPermission permission) => AccessRequest.For(
+    private static AccessRequest RequestFor(ViewerPermission permission) => AccessRequest.For(
         permission.Verb, permission.Resource, permission.Namespace, permission.Name, permission.Subresource);
 }

@@ -1,9 +1,10 @@
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
+using ControlPlane.Health.Problems;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Backups;
@@ -11,8 +12,9 @@ using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Hosting;
 
-/// <summary>Gives the dashboard access to this server.</summary>
-internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, PkiDirectory identity) : IServerAccess
+/// <summary>Gives the dashboard and the health rules access to this server.</summary>
+internal sealed class ServerAccess(
+    ApiServerHost api, IReplicatedStore store, PkiDirectory identity, SurveyMonitor surveys) : IServerAccess
 {
     public async Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken) =>
     [
@@ -33,41 +35,20 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
             failure.Id.Configuration, failure.Id.Revision, failure.Id.Name, failure.Cause, failure.Since));
 
     public IEnumerable<ClusterProblem> Problems =>
-        store.Members.Select(ProblemOf).Append(BackupProblem()).OfType<ClusterProblem>();
+        store.Members.Select(ProblemOf).Append(BackupProblem()).OfType<ClusterProblem>().Concat(surveys.Confirmed);
+
+    public void RequestSurvey() => surveys.Request();
 
     public string? WriterOf(long revision) => api.WriterOf(revision);
 
-    // A learner that has never started is still being set up.
-    private static ClusterProblem? ProblemOf(MemberStatus member)
-    {
-        var subject = $"server/{member.Name}";
-        var about = new ResourceKey(Node.Resource, null, subject);
-        if (member is { HasStarted: true, UnreachableSince: { } since })
-        {
-            var reason = $"It does not respond at {member.PeerAddress}. The cluster needs a majority of its servers.";
-            return new(about, ProblemRank.NodeLost, "is unreachable", reason, null, "controlplane doctor", since)
-            {
-                Subject = subject,
-            };
-        }
-
-        if (!member.IsDiskFull) return null;
-        return new(about, ProblemRank.NodeLost, "has a full disk", "It cannot write its log until space is freed.",
-            null, "controlplane doctor", TimeProvider.System.GetUtcNow())
-        {
-            Subject = subject,
-        };
-    }
+    private static ClusterProblem? ProblemOf(MemberStatus member) => ServerProblems.OfMember(
+        member.Name, member.PeerAddress, member.HasStarted ? member.UnreachableSince : null, member.IsDiskFull,
+        TimeProvider.System.GetUtcNow());
 
     private ClusterProblem? BackupProblem()
     {
-        var key = BackupScheduler.StatusKey;
-        if (api.FindLocally(key).TextOrNull("data", "lastError") is not { } error) return null;
-        return new(key, ProblemRank.BackupFailed, "is failing", error, null, "controlplane doctor",
-            TimeProvider.System.GetUtcNow())
-        {
-            Subject = "the cluster's backup",
-        };
+        var error = api.FindLocally(BackupScheduler.StatusKey).TextOrNull("data", "lastError");
+        return ServerProblems.OfBackup(BackupScheduler.StatusKey, error, TimeProvider.System.GetUtcNow());
     }
 
     private static string ExpiryOf(string pem)

@@ -12,6 +12,7 @@ using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Etcd.Hosting;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.Replica;
@@ -34,6 +35,7 @@ internal sealed class ServerHost : IAsyncDisposable
     private readonly ApiServerHost _api;
     private readonly TaskSupervisor _tasks;
     private readonly MesosHost? _mesos;
+    private readonly ServerAccess _access;
     private DashboardHost? _dashboard;
     private EtcdHost? _etcd;
 
@@ -55,8 +57,9 @@ internal sealed class ServerHost : IAsyncDisposable
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
         List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
-        var access = new ServerAccess(api, opened.Store, identity);
-        others.Add(context => new NotificationController(context, access, () => api.Kinds));
+        var surveys = new SurveyMonitor(stop => OwnSurvey.ReadAsync(Url, identity, stop), TimeProvider.System);
+        _access = new ServerAccess(api, opened.Store, identity, surveys);
+        others.Add(context => new NotificationController(context, _access, surveys, () => api.Kinds));
         var volumeMetrics = new VolumeBackupMetrics(api.Metrics);
         others.Add(context => new VolumeCopyController(context, api, backups, backupOwners, volumeMetrics));
         if (opened.Member is { } member)
@@ -88,6 +91,7 @@ internal sealed class ServerHost : IAsyncDisposable
         _tasks.Run("idle-gc", IdleGc.RunAsync);
         _tasks.Run("small-heap-gc", SmallHeapGc.RunAsync);
         _tasks.Run("heap-gc", HeapGrowthGc.RunAsync);
+        _tasks.Run("health-survey", surveys.RunAsync);
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
         _tasks.RunCritical("leader", new LeaderRunner(opened.Store, LeadAsync, log).RunAsync);
@@ -170,7 +174,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 if (settings.Find(ServerFlags.DashboardListen) is { } listen)
                 {
                     server._dashboard =
-                        await DashboardHost.StartAsync(listen, opened.Store, api, identity, log, cancellationToken);
+                        await DashboardHost.StartAsync(listen, server._access, api, identity, log, cancellationToken);
                 }
 
                 return server;

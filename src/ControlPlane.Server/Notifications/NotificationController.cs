@@ -3,7 +3,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Notifications;
@@ -11,11 +12,11 @@ namespace ControlPlane.Server.Notifications;
 /// <summary>Watches the cluster's problems during one leadership term, while a webhook is set.</summary>
 /// <param name="kinds">Returns the kinds that are currently served.</param>
 internal sealed class NotificationController(
-    ControllerContext context, IServerAccess server, Func<ResourceRegistry> kinds) : IController
+    ControllerContext context, IServerHealth server, SurveyMonitor surveys, Func<ResourceRegistry> kinds) : IController
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
-    // Some problems end by the passing of time, without a change to any object.
+    // Some problems begin or end by the passing of time, without a change to any object.
     private static readonly TimeSpan SnapshotAgeMax = TimeSpan.FromMinutes(1);
 
     private readonly Informer _secrets = context.Informers.For(Secret.Resource);
@@ -43,9 +44,15 @@ internal sealed class NotificationController(
         await using var watches = new TaskSupervisor(context.Logger, context.Time);
         var cluster = new ClusterWatch(context.Client, kinds, server, context.Time, watches);
         await cluster.WhenListedAsync(stop);
+        var snapshot = cluster.Snapshot();
+        var report = Recovery.ReportOf(snapshot);
         while (FindTarget() == target)
         {
-            await notifier.NotifyAsync(cluster.Snapshot(SnapshotAgeMax).Problems, stop);
+            surveys.Request();
+            var latest = cluster.Snapshot(SnapshotAgeMax);
+            if (latest != snapshot) report = Recovery.ReportOf(latest);
+            snapshot = latest;
+            await notifier.NotifyAsync(report, surveys.Latest, stop);
             await Task.Delay(CheckInterval, context.Time, stop);
         }
     }

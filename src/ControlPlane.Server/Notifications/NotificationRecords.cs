@@ -1,7 +1,11 @@
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Server.Notifications;
@@ -43,8 +47,48 @@ internal static class NotificationStatus
 
     public const string ErrorKey = "lastError";
 
-    /// <summary>The announced problems that have not ended, one on each line.</summary>
+    /// <summary>The announced problems that have not ended and that release 0.4 finds too, one on each line.</summary>
     public const string OpenKey = "open";
 
+    /// <summary>The other announced problems. A leader of 0.4 would report them as resolved if it saw them.</summary>
+    public const string OtherOpenKey = "otherOpen";
+
+    /// <summary>The target to which <see cref="OtherOpenKey"/> applies, since 0.4 updates only its own keys.</summary>
+    public const string OtherTargetKey = "otherTarget";
+
+    /// <summary>The time of the last reminder, or since which problems are open. Empty if none is.</summary>
+    public const string RemindedKey = "lastReminderTime";
+
+    /// <summary>The silences, one on each line. Administrators write them, and they apply to any target.</summary>
+    public const string SilencesKey = "silences";
+
     public static ResourceKey Key { get; } = new(ConfigMap.Resource, "kube-system", "controlplane-notifications");
+
+    /// <summary>Returns the problems that were announced to the status's target, and have not ended.</summary>
+    public static List<Announcement> OpenIn(IReadOnlyDictionary<string, string>? status)
+    {
+        if (status is null) return [];
+        var isCurrent = status.GetValueOrDefault(OtherTargetKey) == status.GetValueOrDefault(TargetKey);
+        var shared = Announcement.ParseLines(status.GetValueOrDefault(OpenKey), isKnownTo04: true);
+        var others = Announcement.ParseLines(status.GetValueOrDefault(OtherOpenKey), isKnownTo04: false);
+        return [.. shared.Concat(isCurrent ? others : []).DistinctBy(one => one.Id)];
+    }
+
+    /// <summary>Sets some keys, and leaves those of other field managers alone.</summary>
+    /// <param name="resourceVersion">A precondition, or null.</param>
+    public static Task<ResourceObject> ApplyAsync(
+        IResourceClient client, string manager, JsonObject data, string? resourceVersion, CancellationToken stop)
+    {
+        var metadata = new JsonObject { ["name"] = Key.Name };
+        if (resourceVersion is not null) metadata["resourceVersion"] = resourceVersion;
+        var document = new JsonObject
+        {
+            ["apiVersion"] = "v1",
+            ["kind"] = "ConfigMap",
+            ["metadata"] = metadata,
+            ["data"] = data,
+        };
+        var query = new WriteQuery(manager) { Force = true };
+        return client.PatchAsync(Key, null, PatchKind.Apply, JsonBytes.Of(document), query, stop);
+    }
 }

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Problems;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Notifications;
@@ -18,15 +18,18 @@ internal static class SlackMessage
 
     public static JsonObject Of(string cluster, ProblemChanges changes)
     {
-        var lines = new List<string>();
-        foreach (var problem in changes.Begun.Take(ProblemsShownMax))
-        {
-            lines.Add($"{(problem.IsDown ? "Down" : "Problem")}: {SummaryOf(problem)}. Next: {problem.Command}");
-        }
-
+        var lines = changes.Begun.Take(ProblemsShownMax).Select(LineOf).ToList();
         if (changes.Begun.Count - ProblemsShownMax is > 0 and var more) lines.Add($"And {more} more problems.");
         lines.AddRange(changes.Ended.Take(ProblemsShownMax).Select(one => $"Resolved: {one.Summary}."));
         if (changes.Ended.Count - ProblemsShownMax is > 0 and var others) lines.Add($"And {others} more are resolved.");
+        return Of(cluster, lines);
+    }
+
+    public static JsonObject Reminder(string cluster, List<ClusterProblem> lasting)
+    {
+        var lines = lasting.Take(ProblemsShownMax).Select(problem => $"Still open: {SummaryOf(problem)}.").ToList();
+        if (lasting.Count - ProblemsShownMax is > 0 and var more) lines.Add($"And {more} more.");
+        lines.Add("This is a weekly reminder. To silence a problem, see: controlplane notify status");
         return Of(cluster, lines);
     }
 
@@ -38,6 +41,17 @@ internal static class SlackMessage
         if (problem.Subject is null && about.Namespace is not null) subject += $" in {about.Namespace}";
         if (problem.Tier == ProblemTier.Production) subject += " (production)";
         return PrintableText.Escape($"{subject} {problem.What}").Replace('\t', ' ');
+    }
+
+    private static string LineOf(ClusterProblem problem)
+    {
+        var text = $"{SummaryOf(problem)}. Next: {problem.Command}";
+        return problem.Severity switch
+        {
+            ProblemSeverity.Outage => $"Down: {text}",
+            ProblemSeverity.Error => $"Problem: {text}",
+            _ => $"Warning: {text} (or: controlplane notify silence {problem.Id})",
+        };
     }
 
     private static JsonObject Of(string cluster, List<string> lines)

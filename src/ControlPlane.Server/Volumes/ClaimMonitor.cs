@@ -9,6 +9,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Volumes;
@@ -49,7 +50,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
                 var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
                 states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
             }
-            else if (node is not null && claim.Metadata.ControllerRef?.Kind != "Pod")
+            else if (node is not null && !DisposableClaims.Includes(claim.Metadata))
             {
                 var state = ScheduleState.OfUnscheduled(backups, context.Time.GetUtcNow());
                 if (state.IsMissing) states.Add(($"{item.Namespace}/{item.Name}", state));

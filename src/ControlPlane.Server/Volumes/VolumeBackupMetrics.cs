@@ -12,11 +12,14 @@ internal sealed class VolumeBackupMetrics
         page.Add("controlplane_volume_backup_stale", "1 if a claim has missed two scheduled backups.", "claim",
             () => Scheduled.Select(claim => (claim.Name, claim.State.IsStale ? 1.0 : 0)));
         page.Add("controlplane_volume_backup_missing", "1 if a claim has no schedule and no recent backup.", "claim",
-            () => Claims.Where(claim => claim.State.IsMissing).Select(claim => (claim.Name, 1.0)));
+            () => (Claims ?? []).Where(claim => claim.State.IsMissing).Select(claim => (claim.Name, 1.0)));
+        page.Add("controlplane_volume_backup_checked", "1 once the leader has checked the claims' backups.",
+            () => Claims is null ? null : 1);
     }
 
-    /// <summary>Replaced as a whole. A name is NAMESPACE/CLAIM.</summary>
-    public IReadOnlyList<(string Name, ScheduleState State)> Claims { get; set; } = [];
+    /// <summary>Replaced as a whole, and null until the first check. A name is NAMESPACE/CLAIM.</summary>
+    public IReadOnlyList<(string Name, ScheduleState State)>? Claims { get; set; }
 
-    private IEnumerable<(string Name, ScheduleState State)> Scheduled => Claims.Where(claim => !claim.State.IsMissing);
+    private IEnumerable<(string Name, ScheduleState State)> Scheduled =>
+        (Claims ?? []).Where(claim => !claim.State.IsMissing);
 }

@@ -76,7 +76,7 @@ internal sealed class VolumeCopyController : IController
         }
         finally
         {
-            _metrics.Claims = [];
+            _metrics.Claims = null;
         }
     }
 

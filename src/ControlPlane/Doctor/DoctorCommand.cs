@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Doctor;
@@ -12,6 +13,13 @@ internal static class DoctorCommand
 {
     // One cause can affect a thousand nodes.
     private const int FindingsPerCheckMax = 20;
+
+    internal static readonly DoctorCheck[] ClusterChecks =
+    [
+        DoctorCheck.Quorum, DoctorCheck.Nodes, DoctorCheck.Kernel, DoctorCheck.Clock, DoctorCheck.Disks,
+        DoctorCheck.Certificates, DoctorCheck.Versions, DoctorCheck.Network, DoctorCheck.Images, DoctorCheck.Backup,
+        DoctorCheck.Settings, DoctorCheck.Replicas, DoctorCheck.Schedules,
+    ];
 
     public static Command Create(Terminal terminal)
     {
@@ -55,13 +63,13 @@ internal static class DoctorCommand
             }
 
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
-                ClusterSurvey.ReadAsync(cluster.Connection, cancellationToken));
-            var ofObjects = survey.HasLeader
-                ? await ObjectChecks.RunAsync(cluster.Client, TimeProvider.System, cancellationToken)
-                : ObjectChecks.WithoutLeader;
+                SurveyReader.ReadAsync(cluster.Connection, cancellationToken));
+            var replicas = survey.HasLeader
+                ? await ReplicaCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken)
+                : ReplicaCheck.WithoutLeader;
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
-                + $" (servers: {survey.Membership.Members.Count}, nodes: {survey.Nodes.Count})",
-                ClusterChecks.All, [.. ClusterChecks.Run(survey, TimeProvider.System.GetUtcNow()), .. ofObjects]);
+                + $" (servers: {survey.Members.Count}, nodes: {survey.Nodes.Count})",
+                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. replicas]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {

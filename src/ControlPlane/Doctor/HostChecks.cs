@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Doctor;
@@ -64,8 +65,8 @@ internal static class HostChecks
         try
         {
             var disk = new DriveInfo(existing);
-            if (Finding.OfDisk(existing, disk.AvailableFreeSpace, disk.TotalSize) is { } low) findings.Add(low);
-            if (Finding.OfInodes(existing, Inodes.Of(existing)) is { } few) findings.Add(few);
+            var shortages = HostRules.OfDisk(existing, disk.AvailableFreeSpace, disk.TotalSize, Inodes.Of(existing));
+            findings.AddRange(shortages.Select(symptom => symptom.ToFinding(DoctorCheck.Disks)));
             if (disk.DriveType == DriveType.Network || disk.DriveFormat is "tmpfs" or "ramfs")
             {
                 findings.Add(new(DoctorCheck.Disks, false, $"{existing} is on {disk.DriveFormat}",

@@ -10,6 +10,7 @@ using ControlPlane.Client;
 using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Doctor;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 using ControlPlane.Setup.Firewalls;
 

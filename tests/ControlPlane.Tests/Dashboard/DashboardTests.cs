@@ -18,6 +18,7 @@ using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Agent;
@@ -384,9 +385,9 @@ public sealed class DashboardTests
 
         public IManifestApplier Manifests => throw new NotSupportedException();
 
-        public bool May(DashboardPermission permission) => true;
+        public bool May(ViewerPermission permission) => true;
 
-        public ApiException DenialOf(DashboardPermission permission) => throw new NotSupportedException();
+        public ApiException DenialOf(ViewerPermission permission) => throw new NotSupportedException();
 
         public ValueTask<bool> IsRevokedAsync(CancellationToken cancellationToken) => new(false);
 

@@ -9,6 +9,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Objects;
 using ControlPlane.Dashboard.Usage;
+using ControlPlane.Health.Objects;
 using ControlPlane.Tests.Controllers.Scheduling;
 
 namespace ControlPlane.Tests.Dashboard;

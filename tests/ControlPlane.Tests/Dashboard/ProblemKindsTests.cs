@@ -1,24 +1,26 @@
-using System.Text;
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.Dashboard.Actions;
-using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Health.Objects;
+using ControlPlane.Health.Problems;
+using ControlPlane.Health.Surveys;
 using ControlPlane.PluginHosting;
 using ControlPlane.Tests.ApiServer.Writes;
+using ControlPlane.Tests.Health.Objects;
+using ControlPlane.Tests.Health.Surveys;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
+using static ControlPlane.Tests.Health.Objects.GivenItems;
 
 namespace ControlPlane.Tests.Dashboard;
 
 /// <summary>Tests the problems of kinds other than workloads, and the order and start time of all problems.</summary>
 public sealed class ProblemKindsTests
 {
-    private const string Created = "2026-01-01T00:00:00Z";
     private const string Ready = "status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}";
 
     private const string Crashing = """
@@ -27,7 +29,7 @@ public sealed class ProblemKindsTests
          lastState: {terminated: {exitCode: 1, finishedAt: '2026-01-05T00:15:00Z'}}}]}
         """;
 
-    private readonly List<ClusterItem> _items = [];
+    private readonly GivenItems _items = [];
     private readonly List<FailingWebhook> _webhooks = [];
 
     private ClusterSnapshot Cluster => new(_items, DateTimeOffset.UtcNow, _webhooks);
@@ -309,6 +311,18 @@ public sealed class ProblemKindsTests
     }
 
     [Fact]
+    public async Task Only_administrators_see_the_survey_and_its_warnings_get_no_card()
+    {
+        var survey = GivenSurvey.With("controlplane_store_alarms 1\netcd_mvcc_db_total_size_in_use_in_bytes 90");
+        var whole = new ClusterSnapshot(_items, GivenSurvey.Now, serverProblems: SurveyRules.ReportOf(survey).Problems);
+        await using var services = new ServiceCollection().BuildServiceProvider();
+        var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
+            new("problem-list", typeof(ProblemList)), whole, PageView.Find("/", KindTable.Served)!);
+        Assert.Matches("(?s)1 problem.*<article.*NOSPACE.*</article>.*Warnings.*uses 90 % of its quota", html);
+        Assert.Empty(whole.Filter(_ => true).Problems);
+    }
+
+    [Fact]
     public void A_schedule_is_a_problem_once_it_has_been_blocked_past_its_next_slot()
     {
         var workflow = Add("Workflow", "ns/w", "spec: {schedule: '0 2 * * *', concurrencyPolicy: Forbid}");
@@ -349,24 +363,9 @@ public sealed class ProblemKindsTests
         string? Undo() => ObjectActions.Of(web, Cluster, default).FirstOrDefault(one => one.Name == "undo")?.Command;
     }
 
-    private static string OwnedBy(ResourceObject owner) =>
-        $"ownerReferences: [{{kind: {owner.Resource.Kind.Kind}, uid: {owner.Uid}, controller: true}}]";
-
     private void AssertProblems(params string[] expected) => Assert.Equal(
         expected, Cluster.Problems.Select(problem => $"{problem.About.Name} {problem.What}: {problem.Reason}"));
 
-    // A kind that the dashboard does not watch stands for a custom kind.
-    private ResourceObject Add(string kind, string path, string members, string metadata = "labels: {}")
-    {
-        var resource = KindTable.Served.All.First(one => one.Kind.Kind == kind);
-        var (space, name) = path.Split('/') is [var first, var second] ? (first, second) : (null, path);
-        var document = TestPipeline.Parse($"{members}, metadata: {{{metadata}, name: '{name}', "
-            + $"uid: uid-{_items.Count}, creationTimestamp: '{Created}'}}");
-        if (space is not null) document.Metadata()["namespace"] = JsonValue.Create(space);
-        var item = new ResourceObject(
-            resource, space, name, $"uid-{_items.Count}", 2, Encoding.UTF8.GetBytes(document.ToJsonString()));
-        _items.Add(WatchedKind.Among(KindTable.Served).FirstOrDefault(one => one.Resource == resource)?.Read(item)
-            ?? new(item, CustomView.Of(item)));
-        return item;
-    }
+    private ResourceObject Add(string kind, string path, string members, string metadata = "labels: {}") =>
+        _items.Add(kind, path, members, metadata);
 }

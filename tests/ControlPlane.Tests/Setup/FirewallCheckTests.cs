@@ -1,6 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Doctor;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Setup.Firewalls;
 
 namespace ControlPlane.Tests.Setup;

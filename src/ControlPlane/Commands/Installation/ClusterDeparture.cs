@@ -5,6 +5,7 @@ using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
 

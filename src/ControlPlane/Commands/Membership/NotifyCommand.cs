@@ -21,10 +21,13 @@ internal static class NotifyCommand
     private static readonly TimeSpan FirstPostTimeout = TimeSpan.FromSeconds(30);
 
     public static Command Create(Terminal terminal) =>
-        new("notify", "Post problems to a webhook in Slack's format: outages, failed backups and failed certificates.")
+        new("notify", "Post outages, failures and the warnings of doctor to a webhook in Slack's format.")
         {
             Set(terminal),
             Status(terminal),
+            SilenceCommands.Silence(terminal),
+            SilenceCommands.Unsilence(terminal),
+            SilenceCommands.List(terminal),
             Off(terminal),
         };
 
@@ -61,7 +64,7 @@ internal static class NotifyCommand
     private static Command Status(Terminal terminal)
     {
         var command = new CommandWithExamples("status",
-            "Show the webhook's host and the open problems. Exits with 1 if posting fails.",
+            "Show the webhook's host and the open problems with their IDs. Exits with 1 if posting fails.",
             "controlplane notify status");
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, stop) =>
@@ -77,10 +80,11 @@ internal static class NotifyCommand
             var status = RequirePosted(await FindStatusAsync(cluster.Client, target, stop));
             var postedAt = status.GetValueOrDefault(NotificationStatus.PostedKey);
             terminal.Out.WriteLine($"notifications go to {target.Url.Authority}; the last was posted at {postedAt}");
-            var lines = status.GetValueOrDefault(NotificationStatus.OpenKey, "").Split('\n');
-            foreach (var open in lines.Select(Announcement.Parse).OfType<Announcement>())
+            var silences = new Silences(SilenceCommands.SilencesIn(status));
+            foreach (var open in NotificationStatus.OpenIn(status))
             {
-                terminal.Out.WriteLine($"open: {open.Summary}");
+                var remark = silences.Cover(open.Id, open.Severity) ? ", silenced" : "";
+                terminal.Out.WriteLine($"open: {open.Summary} (ID: {open.Id}{remark})");
             }
 
             return ExitCode.Success;

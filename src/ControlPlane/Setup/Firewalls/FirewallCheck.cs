@@ -2,7 +2,7 @@ using System.Net;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
 using ControlPlane.Commands.Installation;
-using ControlPlane.Doctor;
+using ControlPlane.Health.Surveys;
 
 namespace ControlPlane.Setup.Firewalls;
 

@@ -52,6 +52,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "user add u --role view --namespace default", "user list", "user revoke u",
         "feature list", "feature enable ingress", "feature enable 0.3", "feature disable ingress",
         "notify set https://hooks.test/a", "notify status", "notify off",
+        "notify silence backup", "notify unsilence backup", "notify silences",
         "keys status", "keys rotate ca", "keys kubeconfig FILES/admin", "keys retire", "keys revoke --user u",
         "member list", "member add m --peer-address 127.0.0.1:1", "member promote m", "member remove m",
         "member update m --peer-address 127.0.0.1:1",

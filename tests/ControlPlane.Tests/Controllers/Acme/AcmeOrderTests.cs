@@ -13,7 +13,7 @@ using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.Controllers.Acme;
 using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Doctor;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Tests.InMemory;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;

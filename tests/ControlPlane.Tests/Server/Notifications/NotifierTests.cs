@@ -5,9 +5,13 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
-using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Commands.Membership;
+using ControlPlane.Health.Problems;
+using ControlPlane.Health.Surveys;
+using ControlPlane.Platform;
 using ControlPlane.Server.Notifications;
 using ControlPlane.Tests.Controllers.Scheduling;
+using ControlPlane.Tests.Health.Surveys;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -16,6 +20,10 @@ namespace ControlPlane.Tests.Server.Notifications;
 
 public sealed class NotifierTests : HttpMessageHandler
 {
+    private const string NearQuota = "etcd_mvcc_db_total_size_in_use_in_bytes 90";
+    private const string OverQuota = "etcd_mvcc_db_total_size_in_use_in_bytes 100";
+    private const string DiskLow = "controlplane_disk_free_bytes 1e+09", DiskFull = "controlplane_disk_free_bytes 0";
+
     private static readonly TimeSpan Step = TimeSpan.FromSeconds(5);
 
     private readonly FakeTimeProvider _time = new();
@@ -24,6 +32,10 @@ public sealed class NotifierTests : HttpMessageHandler
     private NotificationTarget _target = new(new Uri("https://hooks.test/secret-path"), "", "1");
     private HttpStatusCode _response = HttpStatusCode.OK;
     private Notifier? _notifier;
+    private bool _isExamined = true;
+
+    // The samples of the next surveys, or null for none.
+    private string? _sample = "";
 
     public NotifierTests()
     {
@@ -113,6 +125,106 @@ public sealed class NotifierTests : HttpMessageHandler
             Assert.Single(await RunAsync(30, [Problem("web"), .. jobs, other])));
     }
 
+    [Fact]
+    public async Task What_is_not_examined_or_has_become_a_consequence_is_not_resolved()
+    {
+        await RunAsync(60, Problem("web"));
+        Assert.Empty(await RunAsync(120, Problem("web") with { CausedBy = Problem("db").About }));
+        _isExamined = false;
+        Assert.Empty(await RunAsync(600));
+        _isExamined = true;
+        Assert.Empty(await RunAsync(55));
+        Assert.StartsWith("Resolved: ", Assert.Single(await RunAsync(30)));
+    }
+
+    [Fact]
+    public async Task A_warning_is_posted_once_with_a_weekly_reminder_also_across_leaders()
+    {
+        await RunAsync(5);
+        _sample = NearQuota;
+        Assert.Equal("Warning: the store uses 90 % of its quota. Next: controlplane doctor "
+            + "(or: controlplane notify silence store-quota)", Assert.Single(await RunAsync(120)));
+        _time.Advance(TimeSpan.FromDays(6));
+        Assert.Empty(await RunAsync(60));
+
+        // The next leader has not surveyed yet.
+        _notifier = null;
+        _sample = null;
+        _time.Advance(TimeSpan.FromDays(1));
+        Assert.Empty(await RunAsync(600));
+        _sample = NearQuota;
+        Assert.StartsWith("Still open: the store uses 90 % of its quota.\n", Assert.Single(await RunAsync(120)));
+        _sample = "";
+        Assert.Equal(["Resolved: the store uses 90 % of its quota."], await RunAsync(120));
+    }
+
+    [Fact]
+    public async Task A_relapse_is_posted_after_a_lasting_improvement()
+    {
+        _sample = OverQuota;
+        await RunAsync(60);
+        _sample = NearQuota;
+        Assert.Empty(await RunAsync(5));
+        _time.Advance(ProblemTracker.ImprovementDelay);
+        Assert.Empty(await RunAsync(5));
+        _sample = OverQuota;
+        Assert.StartsWith("Down: the store", Assert.Single(await RunAsync(60)));
+    }
+
+    [Fact]
+    public async Task A_silence_holds_until_it_expires_or_the_problem_gets_worse()
+    {
+        // The command drops the silences that have expired on the real clock.
+        _time.SetUtcNow(DateTimeOffset.UtcNow);
+        var end = _time.GetUtcNow().AddDays(10);
+        await RunAsync(5);
+        await SilenceAsync("disk");
+        await SilenceAsync("store-quota", end);
+        _sample = $"{DiskLow}\n{NearQuota}";
+        Assert.Empty(await RunAsync(120));
+        _sample = $"{DiskFull}\n{NearQuota}";
+        Assert.StartsWith("Problem: server s has 0 MiB", Assert.Single(await RunAsync(60)));
+
+        await SilenceAsync("disk:server/s");
+        _time.Advance(Notifier.ReminderInterval);
+        Assert.Empty(await RunAsync(60));
+        _time.SetUtcNow(end);
+        Assert.StartsWith("Warning: the store", (await RunAsync(60))[0]);
+    }
+
+    [Fact]
+    public async Task An_outage_and_an_unknown_ID_cannot_be_silenced()
+    {
+        await RunAsync(5);
+        await SilenceAsync("store-quota");
+        _sample = OverQuota;
+        Assert.StartsWith("Down: the store", Assert.Single(await RunAsync(60)));
+        var outage = await Assert.ThrowsAsync<UserException>(() => SilenceAsync("store-quota"));
+        Assert.Contains("cannot be silenced", outage.Message);
+        var typo = await Assert.ThrowsAsync<UserException>(() => SilenceAsync("quota"));
+        Assert.Matches("\"quota\" is not an open problem.* store-quota", typo.Message);
+    }
+
+    [Fact]
+    public async Task A_leader_of_the_last_release_sees_only_what_it_would_find_and_loses_nothing()
+    {
+        var stuck = Problem("db") with { What = "is stuck starting" };
+        await RunAsync(60, Problem("web"), Problem("db"));
+        _sample = NearQuota;
+        await RunAsync(60, Problem("web"), stuck);
+        Assert.Equal("shop/deployments.apps/web\tdown\tdeployment/web in shop is crash-looping",
+            Status(NotificationStatus.OpenKey));
+
+        // It resolves one problem and posts another.
+        await WriteAsLastReleaseAsync("shop/deployments.apps/api\tup\tdeployment/api in shop failed");
+        Assert.Equal(["Resolved: deployment/api in shop failed."], await RunAsync(120, stuck));
+
+        // It greets another webhook, which has heard of nothing else.
+        _target = _target with { Id = "2" };
+        await WriteAsLastReleaseAsync("");
+        Assert.Matches("^Down: deployment/db .*\nWarning: the store", Assert.Single(await RunAsync(60, stuck)));
+    }
+
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
@@ -128,6 +240,26 @@ public sealed class NotifierTests : HttpMessageHandler
     private string Status(string key) =>
         _api.Find(NotificationStatus.Key)!.As<ConfigMap>().Data!.GetValueOrDefault(key, "");
 
+    private async Task WriteAsLastReleaseAsync(string open)
+    {
+        var data = new JsonObject
+        {
+            ["target"] = _target.Id,
+            ["lastPostTime"] = "2000-01-01T00:00:00Z",
+            ["lastError"] = "",
+            ["open"] = open,
+        };
+        await NotificationStatus.ApplyAsync(_api, "controlplane-notifications", data, null, default);
+        _notifier = null;
+    }
+
+    private async Task SilenceAsync(string id, DateTimeOffset? until = null)
+    {
+        var silences = SilenceCommands.With(_api.Find(NotificationStatus.Key)!.As<ConfigMap>().Data, id, until);
+        var lines = string.Join('\n', silences.Select(silence => silence.ToLine()));
+        await NotificationStatus.ApplyAsync(_api, "test", new() { ["silences"] = lines }, null, default);
+    }
+
     /// <summary>Lets some time pass with these problems, and returns what was posted.</summary>
     private async Task<List<string>> RunAsync(int seconds, params ClusterProblem[] problems)
     {
@@ -137,7 +269,8 @@ public sealed class NotifierTests : HttpMessageHandler
         _posts.Clear();
         for (var passed = TimeSpan.Zero; passed.TotalSeconds < seconds; passed += Step)
         {
-            await _notifier.NotifyAsync(problems, stop);
+            var survey = _sample is null ? null : SurveyRules.ReportOf(GivenSurvey.With(_sample));
+            await _notifier.NotifyAsync(new(problems, _ => _isExamined), survey, stop);
             _time.Advance(Step);
         }
 

@@ -1,0 +1,147 @@
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Health.Objects;
+
+/// <summary>The reason why a pod is not working.</summary>
+/// <param name="What">The symptom, worded to follow the workload's name.</param>
+/// <param name="Output">The container's last output.</param>
+/// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
+internal sealed record PodProblem(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
+{
+    // A probe fails several times before its pod becomes unready.
+    private static readonly TimeSpan ProbeLeadMax = TimeSpan.FromMinutes(2);
+
+    // A mount or a sandbox can fail for a moment. Without such a failure, a large image may still be pulled.
+    private static readonly TimeSpan FailingStartMax = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan SilentStartMax = TimeSpan.FromMinutes(15);
+
+    /// <summary>Whether the pod, or its volume, is on a lost node.</summary>
+    public bool IsCausedByNode { get; init; }
+
+    /// <summary>The pod, if it cannot be scheduled.</summary>
+    public Pod? Unscheduled { get; init; }
+
+    /// <param name="warnings">The pod's warning events, newest first.</param>
+    /// <param name="lostNode">The pod's node if it is not ready, or null.</param>
+    /// <returns>Null if the pod is healthy, is starting or has succeeded.</returns>
+    public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings, Node? lostNode = null)
+    {
+        if (!pod.IsFinished && OfLostNode(pod, warnings, lostNode) is { } lost) return lost;
+        var name = pod.Metadata.Name;
+        var created = pod.Metadata.CreationTimestamp;
+        var unready = pod.Status.Conditions.Find("Ready")?.LastTransitionTime ?? created;
+        if (pod.Status.Conditions.Find("PodScheduled") is { Status: "False" } unscheduled)
+        {
+            return new("cannot be scheduled", unscheduled.Message ?? "The scheduler has not reported a reason yet.",
+                null, $"describe pod {name}", unscheduled.LastTransitionTime ?? created)
+            {
+                Unscheduled = pod,
+            };
+        }
+
+        foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
+        {
+            if (OfContainer(pod, status, warnings) is { } problem) return problem;
+        }
+
+        if (pod.Status.Phase == PodPhase.Failed)
+        {
+            var reported = new[] { pod.Status.Reason, pod.Status.Message }.Where(text => text is { Length: > 0 });
+            var reason = string.Join(": ", reported);
+            return new("failed", reason.Length > 0 ? reason : "Its pod failed.", null, $"describe pod {name}", unready);
+        }
+
+        // A probe that failed while the pod started does not explain why it is unready now.
+        var recent = warnings.Where(warning => ClusterSnapshot.TimeOf(warning) >= unready - ProbeLeadMax);
+        return pod is { IsReady: false, IsFinished: false } && Find(recent, "Unhealthy") is { } probe
+            ? new("is not ready", probe, null, $"logs {name}", unready)
+            : null;
+    }
+
+    /// <summary>Reports a pod whose containers have been waiting to be created for too long.</summary>
+    /// <param name="warnings">The pod's warning events, newest first.</param>
+    public static PodProblem? OfStuck(Pod pod, IEnumerable<Event> warnings, DateTimeOffset now)
+    {
+        // The containers after an init container wait for it, however long it runs.
+        var next = pod.Status.InitContainerStatuses.FirstOrDefault(one => one.State.Terminated is null && !one.Ready)
+            ?? pod.Status.ContainerStatuses.FirstOrDefault(one => one.State.Waiting is not null);
+        if (pod.IsFinished || next?.State.Waiting is not { } waiting) return null;
+
+        var since = pod.Status.InitContainerStatuses.Select(one => one.State.Terminated?.FinishedAt)
+            .Append(pod.Status.Conditions.Find("Ready")?.LastTransitionTime).Max() ?? pod.Metadata.CreationTimestamp;
+        var failure = warnings.FirstOrDefault(warning => now - ClusterSnapshot.TimeOf(warning) < SilentStartMax
+            && warning.Reason is "FailedMount" or "FailedAttachVolume" or "FailedCreatePodSandBox"
+                or "FailedAllocateDevices");
+        if (now - since < (failure is null ? SilentStartMax : FailingStartMax)) return null;
+
+        var reason = failure is null ? $"{waiting.Reason}: {waiting.Message}" : $"{failure.Reason}: {failure.Message}";
+        return new("is stuck starting", reason.TrimEnd(' ', ':'), null, $"describe pod {pod.Metadata.Name}", since);
+    }
+
+    // What a lost node last reported of its pods is out of date.
+    private static PodProblem? OfLostNode(Pod pod, IEnumerable<Event> warnings, Node? node)
+    {
+        var step = $"describe pod {pod.Metadata.Name}";
+        var since = node?.Status.Conditions.Find("Ready")?.LastTransitionTime ?? pod.Metadata.CreationTimestamp;
+        if ((node is not null || !pod.IsBound) && Find(warnings, "VolumeNodeLost") is { } advice)
+        {
+            return new("has its volume on a lost node", advice, null, step, since) { IsCausedByNode = true };
+        }
+
+        if (node is null) return null;
+        var reason = $"Its pod is on node {node.Metadata.Name}, which is not ready.";
+        return new("is on a lost node", reason, null, step, since) { IsCausedByNode = true };
+    }
+
+    private static PodProblem? OfContainer(Pod pod, ContainerStatus status, IEnumerable<Event> warnings)
+    {
+        var logs = pod.Spec.Containers.Length + pod.Spec.InitContainers.Length > 1
+            ? $"logs {pod.Metadata.Name} -c {status.Name}" : $"logs {pod.Metadata.Name}";
+        var ended = status.State.Terminated ?? status.LastState.Terminated;
+        var since = ended?.FinishedAt ?? pod.Metadata.CreationTimestamp;
+        // The status keeps only the last exit, but a repeated event keeps the time of its first occurrence.
+        since = warnings.Where(warning => warning.Reason is "BackOff" or "Failed" && status.RestartCount > 0)
+            .Select(warning => warning.FirstTimestamp ?? since).Append(since).Min();
+        if (status.State.Terminated is { ExitCode: not 0 } end)
+        {
+            return new("failed", DescribeExit(end), LastOutput(end, warnings), logs, since);
+        }
+
+        if (status.State.Waiting is not { Reason: { Length: > 0 } reason } waiting
+            || reason is "ContainerCreating" or "PodInitializing")
+        {
+            return null;
+        }
+
+        if (reason != "CrashLoopBackOff" || ended is null)
+        {
+            return new("cannot start", $"{reason}: {waiting.Message}".TrimEnd(' ', ':'), null,
+                $"describe pod {pod.Metadata.Name}", since);
+        }
+
+        var times = status.RestartCount == 1 ? "once" : $"{status.RestartCount} times";
+        var probe = Find(warnings, "Unhealthy") is { } why ? $" {why}" : "";
+        return new("is crash-looping", $"{DescribeExit(ended)} It has restarted {times}.{probe}",
+            LastOutput(ended, warnings), $"{logs} --previous", since);
+    }
+
+    // The agent's event ends with the last line of the container's output.
+    private static string? LastOutput(ContainerStateTerminated ended, IEnumerable<Event> warnings)
+    {
+        if (!string.IsNullOrWhiteSpace(ended.Message)) return ended.Message;
+        var code = $" code {ended.ExitCode}: ";
+        return Find(warnings, "Failed") is { } reported
+            && reported.IndexOf(code, StringComparison.Ordinal) is >= 0 and var at
+            ? reported[(at + code.Length)..] : null;
+    }
+
+    private static string? Find(IEnumerable<Event> warnings, string reason) =>
+        warnings.FirstOrDefault(warning => warning.Reason == reason)?.Message;
+
+    private static string DescribeExit(ContainerStateTerminated ended) => ended.Reason == "OOMKilled"
+        ? "It exceeded its memory limit (OOMKilled)."
+        : $"It exited with code {ended.ExitCode}.";
+}

@@ -1,0 +1,87 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Health.Problems;
+
+namespace ControlPlane.Health.Surveys;
+
+/// <summary>The rules about agents, their nodes and the pod network.</summary>
+internal static class AgentRules
+{
+    private const string PeerMetric = "controlplane_peer_reachable";
+
+    private static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(10);
+
+    // A lost node is silent for its peers before it is marked as not ready.
+    private static readonly TimeSpan NodeLossTime = TimeSpan.FromMinutes(2);
+
+    public static SurveyRule[] All { get; } =
+    [
+        SurveyRule.ForDoctorOnly("node-down", DoctorCheck.Nodes, Down,
+            because: "ProblemDetector reports it without waiting for a survey"),
+        SurveyRule.OfNodes("agent", DoctorCheck.Nodes, NotChecked, (node, _) => node.Agent is not null),
+        SurveyRule.OfNodes("kernel", DoctorCheck.Kernel, ContainersLimited),
+        SurveyRule.OfNodes("disk-pressure", DoctorCheck.Disks, DiskPressure),
+        SurveyRule.OfNodes("pod-network", DoctorCheck.Network, SilentPeers, HasReachedAll),
+    ];
+
+    private static IEnumerable<Symptom> Down(ClusterSurvey survey) =>
+        from node in survey.Nodes
+        where !node.IsReady
+        select new Symptom($"node {node.Name}", "is not ready",
+            $"start its agent and read its log, or run: kubectl delete node {node.Name}")
+        {
+            Severity = ProblemSeverity.Outage,
+        };
+
+    private static IEnumerable<Symptom> NotChecked(SurveyedNode node, ClusterSurvey survey)
+    {
+        if (node.Agent?.Error is not { } error) yield break;
+        yield return new($"node {node.Name}", "cannot be checked",
+            "make sure that its agent runs and reaches every server")
+        {
+            Detail = $"node {node.Name} was not checked: {error}",
+            Severity = ProblemSeverity.Error,
+            Delay = RestartTime,
+        };
+    }
+
+    private static IEnumerable<Symptom> ContainersLimited(SurveyedNode node, ClusterSurvey survey)
+    {
+        if (node.FindTrueCondition("ContainersLimited") is not { } limited) yield break;
+        yield return new($"node {node.Name}", "has limited support for containers",
+            "run on that node: sudo controlplane doctor --host")
+        {
+            Detail = $"node {node.Name}: {limited.Text("message")}",
+        };
+    }
+
+    private static IEnumerable<Symptom> DiskPressure(SurveyedNode node, ClusterSurvey survey)
+    {
+        if (node.FindTrueCondition("DiskPressure") is null) yield break;
+        yield return new($"node {node.Name}", "has DiskPressure, and gets no new pods",
+            "delete files on the disk of its data directory, or enlarge it");
+    }
+
+    // A node probes a random sample of its peers, so its own result proves nothing while another has a silent one.
+    private static bool HasReachedAll(SurveyedNode node, ClusterSurvey survey) => node.Network is not null
+        && survey.Nodes.SelectMany(one => one.Network?.Series(PeerMetric) ?? []).All(peer => peer.Value != 0);
+
+    // A node that is down is reported once, not by each of its peers.
+    private static IEnumerable<Symptom> SilentPeers(SurveyedNode node, ClusterSurvey survey)
+    {
+        var silent = (
+            from peer in node.Network?.Series(PeerMetric) ?? []
+            where peer.Value == 0
+            from other in survey.NodesByTunnelAddress[peer.Label]
+            where other.Agent is not null
+            select other.Name).Order(StringComparer.Ordinal).ToList();
+        if (silent.Count == 0) yield break;
+        var what = silent.Count == 1 ? silent[0] : $"{silent[0]} and {silent.Count - 1} more";
+        yield return new($"node {node.Name}", $"does not reach {what} on the pod network",
+            "allow UDP 4789 between the nodes and ICMP on controlplane0, and check each agent's --node-ip and MTU")
+        {
+            Detail = $"node {node.Name} does not reach {string.Join(", ", silent)} on the pod network",
+            Severity = ProblemSeverity.Outage,
+            Delay = NodeLossTime,
+        };
+    }
+}

@@ -1,0 +1,79 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.CronJobs;
+
+namespace ControlPlane.Health.Surveys;
+
+/// <summary>The rules about changes that an administrator has begun and not finished.</summary>
+internal static class ConfigurationRules
+{
+    // Versions and flags differ during every rolling restart.
+    private static readonly TimeSpan RolloutTime = TimeSpan.FromHours(6);
+
+    public static SurveyRule[] All { get; } =
+    [
+        SurveyRule.ForDoctorOnly("old-host", DoctorCheck.Versions, TooOld, because: "the rule versions reports it"),
+        SurveyRule.OfServers("versions", DoctorCheck.Versions, Versions),
+        SurveyRule.OfServers("settings", DoctorCheck.Settings, Settings),
+        new("schedules", DoctorCheck.Schedules, Held, (survey, _) => survey.Hold.Error is null),
+        SurveyRule.ForDoctorOnly("schedules-not-checked", DoctorCheck.Schedules, HoldNotChecked,
+            because: "the leader can always read the hold"),
+    ];
+
+    private static IEnumerable<Symptom> TooOld(ClusterSurvey survey) =>
+        from host in survey.Hosts
+        where host.Metrics is { HasHostMetrics: false }
+        select new Symptom(host.Name, "is too old to report its clock, disk and certificates", "upgrade it");
+
+    private static IEnumerable<Symptom> Versions(ClusterSurvey survey)
+    {
+        var versions = survey.Servers
+            .Select(server => (server.Name, Version: server.Metrics?.LabelOf("controlplane_build_info") ?? ""))
+            .Concat(survey.Nodes.Select(one => (Name: $"node {one.Name}",
+                Version: one.Node.Text("status", "nodeInfo", "kubeletVersion").TrimStart('v'))))
+            .Where(host => host.Version.Length > 0).GroupBy(host => host.Version, host => host.Name).ToList();
+        if (versions.Count < 2) yield break;
+        var listed = versions.Select(hosts =>
+            $"{hosts.Key} on {hosts.First()}{(hosts.Count() > 1 ? $" and {hosts.Count() - 1} more" : "")}");
+        yield return new("the cluster", $"runs {versions.Count} versions",
+            "finish the upgrade: first the servers, then the agents")
+        {
+            Detail = $"versions differ: {string.Join("; ", listed)}",
+            Delay = RolloutTime,
+        };
+    }
+
+    // A server of an earlier release reports none.
+    private static IEnumerable<Symptom> Settings(ClusterSurvey survey)
+    {
+        var flags =
+            from server in survey.Servers
+            from setting in server.Metrics?.Series("controlplane_server_setting") ?? []
+            group (server.Name, Checksum: setting.Value) by setting.Label;
+        foreach (var flag in flags)
+        {
+            var values = flag.GroupBy(server => server.Checksum, server => server.Name).ToList();
+            if (values.Count < 2) continue;
+            var listed = values.Select(servers =>
+                $"{(servers.Key == 0 ? "unset" : "one value")} on {string.Join(", ", servers)}");
+            var isBackup = flag.Key.Contains("backup", StringComparison.Ordinal);
+            yield return new($"--{flag.Key}", "differs between the servers",
+                $"restart the servers with the same value{(isBackup ? ", or run `controlplane backup setup`" : "")}")
+            {
+                Key = flag.Key,
+                Detail = $"--{flag.Key} differs: {string.Join("; ", listed)}",
+                Severity = Symptom.ErrorIf(isBackup),
+                Delay = RolloutTime,
+            };
+        }
+    }
+
+    private static IEnumerable<Symptom> Held(ClusterSurvey survey)
+    {
+        if (!survey.Hold.IsHeld) yield break;
+        yield return new("all CronJobs and Workflows", "are held",
+            $"suspend what must not repeat, then run: {ScheduleHold.ReleaseCommand}");
+    }
+
+    private static IEnumerable<Symptom> HoldNotChecked(ClusterSurvey survey) =>
+        survey.Hold.Error is { } error ? [ObjectReads.NotChecked(survey.HasLeader ? error : null)] : [];
+}

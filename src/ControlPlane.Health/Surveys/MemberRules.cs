@@ -1,0 +1,87 @@
+using ControlPlane.Health.Problems;
+
+namespace ControlPlane.Health.Surveys;
+
+/// <summary>The rules about the quorum and its members.</summary>
+internal static class MemberRules
+{
+    private const string NeedsLeader = "only the leader posts";
+    private const string IsPostedAtOnce = "ServerProblems reports it without waiting for a survey";
+
+    private static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(10);
+
+    public static SurveyRule[] All { get; } =
+    [
+        SurveyRule.ForDoctorOnly("no-leader", DoctorCheck.Quorum, NoLeader, because: NeedsLeader),
+        SurveyRule.ForDoctorOnly("agents-not-checked", DoctorCheck.Network, AgentsNotChecked, because: NeedsLeader),
+        SurveyRule.ForDoctorOnly("server-down", DoctorCheck.Quorum, Down, because: IsPostedAtOnce),
+        SurveyRule.ForDoctorOnly("server-disk-full", DoctorCheck.Disks, DiskFull, because: IsPostedAtOnce),
+        SurveyRule.ForDoctorOnly("voter-count", DoctorCheck.Quorum, VoterCount,
+            because: "the administrator chose the number of servers"),
+        SurveyRule.OfServers("server-api", DoctorCheck.Quorum, NotChecked),
+    ];
+
+    private static IEnumerable<Symptom> NoLeader(ClusterSurvey survey)
+    {
+        if (survey.HasLeader) yield break;
+        yield return new("the cluster", "has no leader",
+            "start a majority of the servers; if they are lost, see docs/operations/backup.md")
+        {
+            Detail = "there is no leader, so nothing can be written",
+            Severity = ProblemSeverity.Outage,
+        };
+    }
+
+    private static IEnumerable<Symptom> AgentsNotChecked(ClusterSurvey survey)
+    {
+        if (survey.HasLeader) yield break;
+        yield return new("the pod network", "was not checked", "restore the quorum")
+        {
+            Detail = "not checked without a leader, nor are the agents",
+        };
+    }
+
+    private static IEnumerable<Symptom> Down(ClusterSurvey survey) =>
+        from member in survey.Members
+        where !member.IsReachable
+        select new Symptom($"server {member.Name}", $"is {member.State}", "start it and open "
+            + $"{member.PeerAddress} to the other servers; if it missed a CA rotation, copy "
+            + $"pki/keyring.json and the encryption keys to it; or run: controlplane member remove {member.Name}")
+        {
+            Severity = ProblemSeverity.Outage,
+        };
+
+    private static IEnumerable<Symptom> DiskFull(ClusterSurvey survey) =>
+        from member in survey.Members
+        where member.IsDiskFull
+        select new Symptom($"server {member.Name}", "cannot write its log: the disk is full",
+            "free space on it; the server then catches up by itself")
+        {
+            Severity = ProblemSeverity.Outage,
+        };
+
+    private static IEnumerable<Symptom> VoterCount(ClusterSurvey survey)
+    {
+        const string Remedy = "for production, run 3 or 5 servers: controlplane member add";
+        var voters = survey.Members.Count(member => !member.IsLearner);
+        if (survey.UsesExternalEtcd) yield break;
+        if (voters == 1) yield return new("a single server", "tolerates no failure", Remedy);
+        if (voters % 2 != 0) yield break;
+        yield return new($"{voters} servers", $"tolerate no more failures than {voters - 1}", Remedy);
+    }
+
+    private static IEnumerable<Symptom> NotChecked(ClusterSurvey survey)
+    {
+        // The published addresses can include those of removed servers.
+        var reachable = survey.Members.Count(member => member.IsReachable);
+        if (survey.ServerMetrics.Count() >= reachable) return [];
+        return
+            from server in survey.Servers
+            where server.Metrics is null
+            select new Symptom(server.Name, "cannot be checked", "run doctor on a host that reaches every server")
+            {
+                Detail = $"{server.Name} was not checked: {server.Error}",
+                Delay = RestartTime,
+            };
+    }
+}
