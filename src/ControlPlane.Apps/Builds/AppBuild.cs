@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Images.Publishing;
@@ -55,10 +56,9 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     /// <param name="cache">The name of a claim, or null.</param>
     internal static JsonObject PodOf(AppVersion app, string? cache, TimeSpan lifetime)
     {
-        var settings = new JsonObject();
         var user = app.UserId is > 0 and var own ? own : DefaultUserId;
-        settings.ObjectOrNew("processes")[Process] = app.Settings.Document[Process]?.DeepClone();
-        var pod = (app with { Settings = new(settings), UserId = user, IsAdopted = false }).IdlePod(Process, lifetime);
+        var settings = AppSettings.Empty.WithProcess(Process, app.Settings.Build.Resources);
+        var pod = (app with { Settings = settings, UserId = user, IsAdopted = false }).IdlePod(Process, lifetime);
         var spec = pod.ObjectOrNew("spec");
         var container = pod.Items("spec", "containers").Single();
 
@@ -70,7 +70,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         AppVersion.SetItem(container, "env", "GOPATH", "value", $"/cache/{user}/go");
         AppVersion.SetItem(container, "env", "TMPDIR", "value", "/tmp");
         AppVersion.SetItem(container, "env", "BASE_IMAGE", "value", app.Image);
-        foreach (var name in app.Settings.Document.Texts(Process, "config"))
+        foreach (var name in app.Settings.Build.Config)
         {
             var key = new JsonObject { ["name"] = $"{app.Name}-env", ["key"] = name };
 
@@ -93,7 +93,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     private async Task<string?> CacheAsync(AppVersion app, CancellationToken stop)
     {
         var name = $"{app.Name}.build-cache";
-        var size = app.Settings.Document.At(Process, "cache")?.ToString() ?? "2Gi";
+        var size = app.Settings.Build.CacheSize;
         if (Quantity.Parse(size) == Quantity.Zero) return null;
         try
         {

@@ -21,16 +21,18 @@ internal sealed class DatabaseBackups(
 
     private AppStore Store => context.Store;
 
+    private string? Schedule => database.Settings.BackupSchedule;
+
     /// <summary>Sets the schedule even without a destination, so that backups start once there is one.</summary>
     public async Task ScheduleAsync(CancellationToken stop)
     {
         string? problem;
         try
         {
-            problem = database.BackupSchedule is null ? null : await CheckAsync(stop);
+            problem = Schedule is null ? null : await CheckAsync(stop);
             var patch = new JsonObject();
             var annotations = patch.Metadata().ObjectOrNew("annotations");
-            annotations[LocalVolumeAnnotations.BackupSchedule] = database.BackupSchedule;
+            annotations[LocalVolumeAnnotations.BackupSchedule] = Schedule;
             var key = Store.KeyOf(PersistentVolumeClaim.Resource, database.Claim);
             await Store.Client.MergePatchAsync(key, patch, stop);
         }
@@ -63,7 +65,7 @@ internal sealed class DatabaseBackups(
             ProcessFollower.PollInterval * 2, WaitMax, TimeProvider.System, stop);
         if (status.Phase == VolumeCopyPhase.Failed) return status.Message;
         context.Out.WriteLine(status.Phase == VolumeCopyPhase.Succeeded
-            ? $"{database.Engine.Name}: backed up, with the schedule \"{database.BackupSchedule}\""
+            ? $"{database.Engine.Name}: backed up, with the schedule \"{Schedule}\""
             : $"{database.Engine.Name}: volumebackup/{name} has not finished yet");
         return null;
 

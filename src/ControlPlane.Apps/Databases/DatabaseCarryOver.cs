@@ -43,9 +43,9 @@ internal static class DatabaseCarryOver
             }
             else if (own is not null)
             {
-                if (JsonNode.DeepEquals(own.Settings, offered.Settings)) continue;
-                output.WriteLine($"{engine}: {promoted.Namespace} keeps {Fields.Show(own.Settings)}; "
-                    + $"{source.Namespace} has {Fields.Show(offered.Settings)}");
+                if (JsonNode.DeepEquals(own.Settings.Document, offered.Settings.Document)) continue;
+                output.WriteLine($"{engine}: {promoted.Namespace} keeps {Fields.Show(own.Settings.Document)}; "
+                    + $"{source.Namespace} has {Fields.Show(offered.Settings.Document)}");
             }
             else if (config.ContainsKey(offered.Variable))
             {
@@ -63,19 +63,15 @@ internal static class DatabaseCarryOver
     // A pod can pull only its own namespace's images from the cluster's registry.
     private static AppDatabase MovedTo(string @namespace, AppDatabase database)
     {
-        var settings = database.Settings.DeepClone().AsObject();
-        if (settings.Text("image").Split('/', 3) is [ImageTag.RegistryHost, _, var name])
+        var settings = database.Settings;
+        if (settings.Image.Split('/', 3) is [ImageTag.RegistryHost, _, var name])
         {
-            settings["image"] = $"{ImageTag.RegistryHost}/{@namespace}/{name}";
+            settings = settings.WithImage($"{ImageTag.RegistryHost}/{@namespace}/{name}");
         }
 
         return database with { Namespace = @namespace, Settings = settings };
     }
 
-    private static AppVersion With(AppVersion version, List<AppDatabase> databases)
-    {
-        var section = new JsonObject();
-        foreach (var database in databases) section[database.Engine.Name] = database.Settings.DeepClone();
-        return version with { Settings = version.Settings.With(AppDatabase.Section, section) };
-    }
+    private static AppVersion With(AppVersion version, List<AppDatabase> databases) =>
+        version with { Settings = version.Settings.WithDatabases(databases.Select(one => one.Settings)) };
 }

@@ -39,7 +39,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
             if (app.IsHeadless)
             {
                 throw new UserException($"{database.Engine.Name} needs a Service, which a rootless node cannot "
-                    + $"serve; run the agent as root, or remove it from {AppSettings.FileName}");
+                    + $"serve; run the agent as root, or remove it from {Appfile.FileName}");
             }
 
             await RequireSameVersionAsync(store, database, stop);
@@ -49,7 +49,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
                 && (secret is null || value != EncodedUrlOf(database, secret)))
             {
                 throw new UserException($"the app's config has another {database.Variable}, which "
-                    + $"databases.{database.Engine.Name} would replace. Remove that entry from {AppSettings.FileName} "
+                    + $"databases.{database.Engine.Name} would replace. Remove that entry from {Appfile.FileName} "
                     + "to use your own database, or give it another `variable`, and deploy");
             }
 
@@ -66,7 +66,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
         var databases = AppDatabase.AllOf(request.Version);
         foreach (var removed in AppDatabase.AllOf(current).ExceptBy(databases.Select(one => one.Name), one => one.Name))
         {
-            context.Error.WriteLine($"warning: {removed.Engine.Name} is no longer in {AppSettings.FileName}. Its data "
+            context.Error.WriteLine($"warning: {removed.Engine.Name} is no longer in {Appfile.FileName}. Its data "
                 + $"and {removed.Variable} stay; `controlplane app db destroy {removed.Engine.Name}` deletes it");
         }
 
@@ -80,7 +80,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
             if (stored.ContainsKey(database.Variable) && !config.ContainsKey(database.Variable))
             {
                 throw new UserException($"{database.Variable} belongs to databases.{database.Engine.Name}; "
-                    + $"first remove that entry from {AppSettings.FileName}, and deploy");
+                    + $"first remove that entry from {Appfile.FileName}, and deploy");
             }
         }
 
@@ -178,15 +178,16 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
         var patch = new JsonObject();
         patch.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{database.Version}";
         var claim = await Store.Client.MergePatchAsync(key, patch, stop);
-        if (database.Settings.At("size") is null) return;
+        if (!database.Settings.HasSize) return;
 
+        var wanted = database.Settings.Size;
         var size = claim.ToDocument().Text("spec", "resources", "requests", "storage");
-        if (Quantity.Parse(database.Size) < Quantity.Parse(size))
+        if (Quantity.Parse(wanted) < Quantity.Parse(size))
         {
-            context.Error.WriteLine($"warning: databases.{database.Engine.Name}.size is {database.Size}, but its "
+            context.Error.WriteLine($"warning: databases.{database.Engine.Name}.size is {wanted}, but its "
                 + $"claim has {size} and cannot shrink");
         }
-        else if (Quantity.Parse(database.Size) > Quantity.Parse(size))
+        else if (Quantity.Parse(wanted) > Quantity.Parse(size))
         {
             var spec = new JsonObject { ["resources"] = database.NewClaim().At("spec", "resources")!.DeepClone() };
             await Store.Client.MergePatchAsync(key, new() { ["spec"] = spec }, stop);

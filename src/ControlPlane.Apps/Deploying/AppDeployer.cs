@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ImageTags;
@@ -32,7 +31,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
     {
         var directory = request.Directory;
         var definition = AppDefinition.Read(request);
-        var name = AppNames.Of(request.Name, directory, "--name");
+        var name = AppNameResolver.ForDeploy(request.Name, directory);
         var files = request.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
         var isDryRun = request.IsDryRun;
         var timeout = request.Timeout;
@@ -40,17 +39,17 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var store = new AppStore(cluster.Client, cluster.Namespace, name);
         var session = new AppSession(cluster, store, terminal, timeout);
         var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
-        definition = definition.OrThatOf(current, request);
+        if (current is not null && AppDefinition.HasOnlyImage(request)) definition = definition.InheritFrom(current);
         var settings = definition.Settings;
         var planner = await NewPlannerAsync(store, new(directory, files.Paths), definition, current, stop);
         var plan = planner.Plan();
-        if (definition.IsKept)
+        if (definition.IsInherited)
         {
-            plan.Report.Add($"No Procfile or {AppSettings.FileName} here: keeping the app's processes and settings");
+            plan.Report.Add($"No Procfile or {Appfile.FileName} here: keeping the app's processes and settings");
         }
 
         // Only now is it known whether there is a web process to have settings.
-        if (!plan.Processes.ContainsKey(Procfile.Web)) AppSettings.Read(directory, plan.Processes.Keys);
+        if (!plan.Processes.ContainsKey(Procfile.Web)) Appfile.Read(directory, plan.Processes.Keys);
         Report(plan, files);
         var givenPort = plan.Flags.GetValueOrDefault(DeployPlanner.PortFlag);
         var port = await PortAsync(givenPort, cluster, stop);
@@ -60,9 +59,9 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         {
             Flags = plan.Flags,
             IsHeadless = port == 0 && givenPort is null,
-            Hosts = settings.Document.Texts("hosts"),
+            Hosts = settings.Hosts,
             Settings = settings,
-            UserId = settings.Document.Number("user"),
+            UserId = settings.UserId,
             IsAdopted = planner.IsAdopted,
         }.WithHosts(request.Hosts);
 
@@ -72,7 +71,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
 
         // The release validates again under its lock. This check fails before minutes are spent on a build.
         var isNameChosen = request.Name is not null && !request.IsCommit;
-        if (!isNameChosen) await AppNames.RequireNoRenameAsync(store, request.Directory, stop);
+        if (!isNameChosen) await RenameGuard.RequireNoRenameAsync(store, request.Directory, stop);
         await AppRollout.ValidateAsync(store, app, stop);
         await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
         if (isDryRun)
@@ -101,7 +100,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
         var stored = current?.Flags
             ?? (previous is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null);
-        return new(request, project, definition.Processes, definition.Settings.Document)
+        return new(request, project, definition.Processes, definition.Settings)
         {
             Stored = stored ?? new Dictionary<string, string>(),
             Namespace = store.Namespace,
@@ -113,8 +112,8 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
     private void Report(DeployPlan plan, FileSelection files)
     {
         (request.IsDryRun ? terminal.Error : terminal.Out).WriteLines(plan.Report);
-        var unread = AppSettings.MisspelledFilesIn(request.Directory)
-            .Select(name => $"ignoring {name}; if it has the app's settings, rename it to {AppSettings.FileName}");
+        var unread = Appfile.MisspelledFilesIn(request.Directory)
+            .Select(name => $"ignoring {name}; if it has the app's settings, rename it to {Appfile.FileName}");
         string[] warnings = [.. plan.Warnings, .. files.Warnings, .. unread];
         terminal.Error.WriteLines(warnings.Select(warning => $"warning: {warning}"));
     }

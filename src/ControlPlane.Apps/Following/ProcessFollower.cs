@@ -54,7 +54,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         var isJob = process == Procfile.Release;
         var template = workload.ToDocument().Object("spec", "template");
         var shown = "";
-        var hasHealthPath = app.Settings.Of(process).TextOrNull("health") is not null;
+        var hasHealthPath = app.Settings.Of(process).HealthPath is not null;
         await using var check = new ResponseCheck(context.Requester, hasHealthPath, TimeProvider.System);
         await Poll.UntilAsync(IsDoneAsync, PollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
         if (check.SkipReason is { } reason)
@@ -151,7 +151,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         if (log.Count > 0) lines.AddRange([$"Last log lines of pod/{pod.Metadata.Name}:", .. log]);
         if (isRejected && FailureOf(pod, process) is null)
         {
-            lines.Add($"To check another path, or none, set processes.web.health in {AppSettings.FileName}.");
+            lines.Add($"To check another path, or none, set processes.web.health in {Appfile.FileName}.");
         }
 
         return lines;

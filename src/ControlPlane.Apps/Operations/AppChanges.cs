@@ -15,6 +15,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Platform;
 
@@ -128,7 +129,7 @@ internal static partial class AppChanges
         // The settings of an app that predates releases are the edits of its Deployments.
         async Task<AppVersion> FirstAsync() => (await target.Store.ListAsync(Deployment.Resource, stop))
             .Any(old => AppVersion.PredatesReleases(old.ToDocument()))
-            ? source.Version with { Settings = new(new JsonObject()), IsAdopted = true } : source.Version;
+            ? source.Version with { Settings = AppSettings.Empty, IsAdopted = true } : source.Version;
     }
 
     public static async Task DestroyAsync(AppSession app, CancellationToken stop)

@@ -47,11 +47,11 @@ internal static class AppDomains
             var version = await store.RunningAsync(stop) with { Hosts = change(await HostsAsync(store, stop)) };
             return new(version, await store.ConfigAsync(null, stop), description, Migrates: false);
         }, stop);
-        if (release.Version.Settings.Document.Texts("hosts") is [_, ..] declared
+        if (release.Version.Settings.Hosts is [_, ..] declared
             && !declared.ToHashSet().SetEquals(release.Version.Hosts))
         {
             app.Terminal.Error.WriteLine(
-                $"warning: a deploy resets the hosts to those in {AppSettings.FileName}; change them there too");
+                $"warning: a deploy resets the hosts to those in {Appfile.FileName}; change them there too");
         }
 
         await app.AnnounceAsync(release, stop);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using Microsoft.Win32.SafeHandles;
 
@@ -20,14 +21,15 @@ internal static class AppRun
             pod.RunAsync(PodFor(version, words), command, openInput, output, stop));
 
         string CommandOf(string name) =>
-            version.Processes.GetValueOrDefault(name) ?? AppSchedules.CommandOf(version, name) ?? name;
+            version.Processes.GetValueOrDefault(name) ?? version.Settings.FindSchedule(name)?.Command ?? name;
     }
 
     /// <summary>A schedule's command gets the volumes and resources of its scheduled runs.</summary>
     public static JsonObject PodFor(AppVersion version, string[] words)
     {
-        var isSchedule = words is [var name] && AppSchedules.CommandOf(version, name) is not null;
-        return version.IdlePod(isSchedule && version.Settings.Of(words[0]) is not null ? words[0] : "run", Lifetime);
+        var isSchedule = words is [var name] && version.Settings.FindSchedule(name) is not null;
+        var hasOwnSettings = isSchedule && version.Settings.Of(words[0]).IsDeclared;
+        return version.IdlePod(hasOwnSettings ? words[0] : ProcessSettings.Run, Lifetime);
     }
 
     /// <summary>Connects a command in a pod to this process's streams, and to its terminal if it has one.</summary>

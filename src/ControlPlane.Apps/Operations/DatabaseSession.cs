@@ -163,7 +163,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     private static UserException Missing(AppStore store, DatabaseEngine engine) =>
         new($"the app \"{store.Name}\" has no {engine.Name} in the namespace \"{store.Namespace}\"; add "
             + $"\"databases: {{{engine.Name}: {{version: {engine.VersionExample}}}}}\" to "
-            + $"{AppSettings.FileName}, and deploy");
+            + $"{Appfile.FileName}, and deploy");
 
     private static string NewId() => RandomNumberGenerator.GetHexString(8, lowercase: true);
 

@@ -1,6 +1,4 @@
-using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Settings;
@@ -14,9 +12,8 @@ namespace ControlPlane.Apps.Planning;
 /// deploy's flags, and those over what the files suggest.
 /// </summary>
 /// <param name="processes">The Procfile's, with <c>--command</c>.</param>
-/// <param name="settings">The content of Appfile.yaml.</param>
 internal sealed partial class DeployPlanner(
-    DeployRequest request, Project project, SortedDictionary<string, string> processes, JsonObject settings)
+    DeployRequest request, Project project, SortedDictionary<string, string> processes, AppSettings settings)
 {
     public const string PortFlag = AppVersion.FlagAnnotationPrefix + "port";
 
@@ -40,7 +37,7 @@ internal sealed partial class DeployPlanner(
     /// <summary>Whether the app predates builds. It then gets one only on request.</summary>
     public bool IsAdopted { get; init; }
 
-    private string? CustomBuild => settings.TextOrNull("build", "command");
+    private string? CustomBuild => settings.Build.Command;
 
     private string? MainCommand => processes.GetValueOrDefault(Procfile.Web)
         ?? processes.FirstOrDefault(process => process.Key != Procfile.Release).Value;
@@ -53,10 +50,10 @@ internal sealed partial class DeployPlanner(
     {
         if (request.Image is { } image) return PlanImage(image);
         var declared = DeclaredBase();
-        if (settings.TextOrNull("build", "dockerfile") is { } chosen)
+        if (settings.Build.Dockerfile is { } chosen)
         {
             if (declared is null && CustomBuild is null) return PlanDockerfile(chosen);
-            throw new InputException($"{AppSettings.FileName}: build.dockerfile excludes build.command, from and "
+            throw new InputException($"{Appfile.FileName}: build.dockerfile excludes build.command, from and "
                 + "--from; remove one of them");
         }
 
@@ -89,7 +86,7 @@ internal sealed partial class DeployPlanner(
         return new(WithWeb(AppVersion.EntryPoint), flags, image)
         {
             Report = [$"No build: releasing {image}"],
-            Warnings = UnusedSettings("--image", ["from"], ["build"]),
+            Warnings = UnusedSettings("--image", "from", "build"),
         };
     }
 
@@ -97,15 +94,14 @@ internal sealed partial class DeployPlanner(
     {
         if (!File.Exists(Path.Combine(request.Directory, dockerfile)))
         {
-            throw new InputException($"{AppSettings.FileName}: build.dockerfile is \"{dockerfile}\", which does not "
+            throw new InputException($"{Appfile.FileName}: build.dockerfile is \"{dockerfile}\", which does not "
                 + "exist; give a path relative to that file");
         }
 
         return new(WithWeb(AppVersion.EntryPoint), FlagsOf(ByDockerfile), dockerfile)
         {
             Report = [$"Detected {dockerfile}"],
-            Warnings = UnusedSettings(
-                dockerfile, ["build", "config"], ["build", "cache"], ["build", "cpu"], ["build", "memory"]),
+            Warnings = UnusedSettings(dockerfile, "build.config", "build.cache", "build.cpu", "build.memory"),
         };
     }
 
@@ -123,7 +119,7 @@ internal sealed partial class DeployPlanner(
         List<string> report = recipe is null ? [] : [$"Detected {recipe.Title}: {string.Join(", ", used)}"];
         if (web is not null) report.Add($"web: {web}");
         if (script.Length == 0) report.Add("No build: the files are deployed as they are");
-        else if (CustomBuild is not null) report.Add($"Building with build.command of {AppSettings.FileName}");
+        else if (CustomBuild is not null) report.Add($"Building with build.command of {Appfile.FileName}");
         return new(web is null ? processes : WithWeb(web), flags, from, script)
         {
             Defaults = recipe?.Defaults ?? [],
@@ -139,7 +135,7 @@ internal sealed partial class DeployPlanner(
         var dockerfile = FindDockerfile();
         if (dockerfile is not null)
         {
-            warnings.Add($"ignoring {dockerfile}; to build it, set build.dockerfile in {AppSettings.FileName}");
+            warnings.Add($"ignoring {dockerfile}; to build it, set build.dockerfile in {Appfile.FileName}");
         }
 
         // A script of the user's may read any file.
@@ -147,13 +143,13 @@ internal sealed partial class DeployPlanner(
         if (ignored.Count == 0 || CustomBuild is { Length: > 0 }) return warnings;
         var fields = hasRecipe ? "from or build.command" : "build";
         var names = string.Join(", ", ignored);
-        warnings.Add($"ignoring {names}; if the app needs that, set {fields} in {AppSettings.FileName}");
+        warnings.Add($"ignoring {names}; if the app needs that, set {fields} in {Appfile.FileName}");
         return warnings;
     }
 
     private AppStack? StackFor(string command, bool isBaseGiven)
     {
-        var wantsBuild = settings.ContainsKey("build");
+        var wantsBuild = settings.RequestsBuild;
         if (IsAdopted && !wantsBuild) return null;
         var present = AppStack.All.Where(stack => stack != AppStack.Static && stack.Detect(project) is not null);
 
@@ -191,7 +187,7 @@ internal sealed partial class DeployPlanner(
     private string? DeclaredBase()
     {
         if (request.From is not null) return request.From;
-        var from = settings.TextOrNull("from");
+        var from = settings.From;
         return from is not null && IsArchive(from) ? Path.GetFullPath(from, request.Directory) : from;
     }
 
@@ -229,11 +225,8 @@ internal sealed partial class DeployPlanner(
         return all;
     }
 
-    private List<string> UnusedSettings(string method, params string[][] fields) =>
-    [
-        .. fields.Where(field => settings.At(field) is not null)
-            .Select(field => $"{AppSettings.FileName}: {string.Join('.', field)} has no effect with {method}"),
-    ];
+    private List<string> UnusedSettings(string method, params string[] fields) =>
+        [.. fields.Where(settings.IsSet).Select(field => $"{Appfile.FileName}: {field} has no effect with {method}")];
 
     private InputException Unplannable()
     {

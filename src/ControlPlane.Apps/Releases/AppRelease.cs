@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
@@ -17,34 +18,28 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
 
     public string ObjectName => $"{Version.Name}.v{Number}";
 
+    /// <summary>Reads a ConfigMap. Unknown fields are ignored, and one of another type counts as absent.</summary>
+    /// <exception cref="UserException">Its data is not JSON.</exception>
     public static AppRelease Of(ResourceObject stored)
     {
-        var document = stored.ToDocument();
+        var configMap = stored.ToDocument();
         try
         {
-            var data = JsonNode.Parse(document.Text("data", DataKey), null, new() { AllowDuplicateProperties = false });
-            Dictionary<string, string> Map(string name) =>
-                (data.Object(name) ?? []).ToDictionary(pair => pair.Key, pair => pair.Value.Text());
-            var version = new AppVersion(document.Text("metadata", "labels", AppVersion.AppLabel), stored.Namespace!,
-                data.Text("image"), Map("processes"), (int)(data.Number("port") ?? 0))
-            {
-                Flags = Map("flags"),
-                ConfigSecret = data.TextOrNull("configSecret"),
-                Settings = new(data.Object("settings") ?? []),
-                UserId = data.Number("runAsUser"),
-                IsAdopted = data.Flag("adopted") == true,
-                IsHeadless = data.Flag("headless") == true,
-                HasLegacyDefaults = data.Flag("legacyDefaults") ?? true,
-            };
-            return new((int)(data.Number("number") ?? 0), version, data.Text("description"), data.Text("user"),
-                document.Text("metadata", "creationTimestamp"));
+            var options = new JsonDocumentOptions { AllowDuplicateProperties = false };
+            var data = JsonNode.Parse(configMap.Text("data", DataKey), documentOptions: options);
+            var app = configMap.Text("metadata", "labels", AppVersion.AppLabel);
+            var number = (int)(data.Number("number") ?? 0);
+            var time = configMap.Text("metadata", "creationTimestamp");
+            var version = ReadVersion(app, stored.Namespace!, data);
+            return new(number, version, data.Text("description"), data.Text("user"), time);
         }
-        catch (Exception invalid) when (invalid is System.Text.Json.JsonException or InvalidOperationException)
+        catch (Exception invalid) when (invalid is JsonException or InvalidOperationException)
         {
             throw new UserException($"configmap/{stored.Name} is not a release; remove its label {Label}");
         }
     }
 
+    /// <summary>Returns the stored form, which <c>app releases -o json</c> prints too.</summary>
     public JsonObject ToJson()
     {
         var json = new JsonObject
@@ -78,5 +73,22 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
         document["immutable"] = true;
         document.ObjectOrNew("data")[DataKey] = ToJson().ToJsonString();
         return document;
+    }
+
+    private static AppVersion ReadVersion(string app, string @namespace, JsonNode? data)
+    {
+        return new(app, @namespace, data.Text("image"), Map("processes"), (int)(data.Number("port") ?? 0))
+        {
+            Flags = Map("flags"),
+            ConfigSecret = data.TextOrNull("configSecret"),
+            Settings = new(data.Object("settings") ?? []),
+            UserId = data.Number("runAsUser"),
+            IsAdopted = data.Flag("adopted") == true,
+            IsHeadless = data.Flag("headless") == true,
+            HasLegacyDefaults = data.Flag("legacyDefaults") ?? true,
+        };
+
+        Dictionary<string, string> Map(string name) =>
+            (data.Object(name) ?? []).ToDictionary(pair => pair.Key, pair => pair.Value.Text());
     }
 }

@@ -48,8 +48,8 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
             catch (ApiException denied) when (denied.Status.Code == 403)
             {
                 // A role for apps without schedules and databases need not have these kinds.
-                JsonNode? settings = (await ReleasesAsync(stop)).LastOrDefault()?.Version.Settings.Document;
-                if (settings.Count(AppSchedules.Section) + settings.Count(AppDatabase.Section) > 0) throw;
+                var settings = (await ReleasesAsync(stop)).LastOrDefault()?.Version.Settings;
+                if (settings is { Schedules.Count: > 0 } or { Databases.Count: > 0 }) throw;
             }
         }
 

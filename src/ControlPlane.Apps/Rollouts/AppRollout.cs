@@ -99,7 +99,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         {
             var template = deployment.Object("spec", "template") ?? throw AppVersion.NoDeployment(App.NameOf(process));
             template.Metadata().ObjectOrNew("annotations")[AppVersion.RestartAnnotation] = now;
-            RolloutOrder.SetStrategy(deployment!, App.Settings.Of(process).Object("volumes")?.Count > 0);
+            RolloutOrder.SetStrategy(deployment!, App.Settings.Of(process).Volumes.Count > 0);
             return deployment!;
         }, stop);
     }
@@ -120,23 +120,23 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         foreach (var key in obsolete)
         {
             if (await Store.FindOwnAsync(key, stop) is null) continue;
-            deleted.Add(ObjectLabel.Of(await RecordAsync(key, PendingChanges.Obsolete)));
+            deleted.Add(ObjectLabel.Of(await RecordAsync(key, PendingAction.Obsolete)));
         }
 
         if (!changesConfig) return deleted;
-        await RecordAsync(Store.KeyOf(Secret.Resource, App.ConfigSecret), PendingChanges.ConfigSource);
+        await RecordAsync(Store.KeyOf(Secret.Resource, App.ConfigSecret), PendingAction.ConfigSource);
         await Store.WriteAsync(Store.KeyOf(Secret.Resource, Store.EnvSecret),
-            old => Pending(Store.EditableConfigOf(old), PendingChanges.ConfigTarget), stop);
+            old => Pending(Store.EditableConfigOf(old), PendingAction.ConfigTarget), stop);
         return deleted;
 
-        Task<ResourceObject> RecordAsync(ResourceKey key, string change) => Store.WriteAsync(key, old => Pending(
-            old ?? throw new UserException($"{key.Name} was deleted during the release; try again"), change), stop);
+        Task<ResourceObject> RecordAsync(ResourceKey key, PendingAction action) => Store.WriteAsync(key, old => Pending(
+            old ?? throw new UserException($"{key.Name} was deleted during the release; try again"), action), stop);
 
         JsonObject WithNewHosts(JsonObject? old)
         {
             var wanted = App.IngressOf(old?.DeepClone().AsObject());
             return old is null || JsonNode.DeepEquals(old, wanted) ? wanted
-                : Pending(old, PendingChanges.MergeRules(old, wanted));
+                : Pending(old, SelectRules.Merge(old, wanted));
         }
     }
 
@@ -274,11 +274,11 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
     private async Task CreateAsync(ResourceDescriptor resource, JsonObject document, CancellationToken stop)
     {
         if (await Store.FindOwnAsync(Store.KeyOf(resource), stop) is not null) return;
-        await Store.CreateAsync(resource, Pending(document, PendingChanges.Created), stop);
+        await Store.CreateAsync(resource, Pending(document, PendingAction.Created), stop);
     }
 
-    private JsonObject Pending(JsonObject document, string change) =>
-        held.WithPending(document, release.ObjectName, change);
+    private JsonObject Pending(JsonObject document, PendingAction action) =>
+        held.WithPending(document, release.ObjectName, action);
 
     private ResourceKey KeyOf(string process) => Store.KeyOf(Deployment.Resource, App.NameOf(process));
 }

@@ -20,30 +20,29 @@ internal static class ScheduleWriter
     {
         // An app that has never had a schedule needs no access to CronJobs.
         var releases = await store.ReleasesAsync(stop);
-        if (!releases.Exists(release => AppSchedules.NamesOf(release.Version).Any())) return;
+        if (!releases.Exists(release => release.Version.Settings.Schedules.Count > 0)) return;
         await WriteAsync(store, app, stop, isDryRun: false);
-        foreach (var name in AppSchedules.NamesOf(app))
+        foreach (var schedule in app.Settings.Schedules)
         {
-            var schedule = app.Settings.Document.Text(AppSchedules.Section, name, "schedule");
-            output.WriteLine($"{name}: cronjob/{app.NameOf(name)} runs at \"{schedule}\"");
+            output.WriteLine($"{schedule.Name}: cronjob/{app.NameOf(schedule.Name)} runs at \"{schedule.Schedule}\"");
         }
 
         foreach (var job in await store.ListAsync(CronJob.Resource, stop))
         {
             // A user's own CronJob may have the app's label, or be a copy under another name.
             var name = job.ToDocument().Text("metadata", "labels", AppLabels.Schedule);
-            if (job.Name != app.NameOf(name) || AppSchedules.NamesOf(app).Contains(name)) continue;
+            if (job.Name != app.NameOf(name) || app.Settings.FindSchedule(name) is not null) continue;
             await store.DeleteAsync(job.Key, stop);
-            output.WriteLine($"Deleted cronjob/{job.Name}, whose schedule is not in {AppSettings.FileName}");
+            output.WriteLine($"Deleted cronjob/{job.Name}, whose schedule is not in {Appfile.FileName}");
         }
     }
 
     private static async Task WriteAsync(AppStore store, AppVersion app, CancellationToken stop, bool isDryRun)
     {
-        foreach (var name in AppSchedules.NamesOf(app))
+        foreach (var schedule in app.Settings.Schedules)
         {
-            var key = store.KeyOf(CronJob.Resource, app.NameOf(name));
-            await store.WriteAsync(key, existing => AppSchedules.CronJobOf(app, name, existing), stop, isDryRun);
+            var key = store.KeyOf(CronJob.Resource, app.NameOf(schedule.Name));
+            await store.WriteAsync(key, existing => AppSchedules.CronJobOf(app, schedule, existing), stop, isDryRun);
         }
     }
 }

@@ -4,14 +4,15 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Apps.Engines;
+using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Versions;
 
 /// <summary>One database of an app, and the objects that run it. Pure.</summary>
 /// <param name="Settings">Its entry in <c>Appfile.yaml</c>.</param>
-internal sealed record AppDatabase(string App, string Namespace, DatabaseEngine Engine, JsonObject Settings)
+internal sealed record AppDatabase(string App, string Namespace, DatabaseSettings Settings)
 {
-    public const string Section = "databases", PasswordKey = "password";
+    public const string PasswordKey = "password";
 
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/database-settings";
@@ -19,30 +20,25 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseEngine 
     // The user nobody. initdb needs an entry in /etc/passwd, and the UID of postgres differs between images.
     private const int UserId = 65534;
 
+    public DatabaseEngine Engine => Settings.Engine;
+
     /// <summary>The name of the StatefulSet, Service, Secret and NetworkPolicy.</summary>
     public string Name => NameOf(App, Engine);
 
-    public long Version => Settings.Number("version") ?? 0;
+    public long Version => Settings.Version;
 
     /// <summary>Has the major version, so that every backup names the version that can read it.</summary>
     public string Claim => $"{App}.{Engine.Name}-{Version}";
 
-    public string Variable => Settings.TextOrNull("variable") ?? Engine.Variable;
-
-    public string Size => Settings.At("size")?.ToString() ?? Engine.DefaultSize;
-
-    /// <summary>Null if backups are turned off.</summary>
-    public string? BackupSchedule =>
-        Settings.Flag("backup") == false ? null : Settings.TextOrNull("backup") ?? "0 3 * * *";
+    public string Variable => Settings.Variable;
 
     public static string NameOf(string app, DatabaseEngine engine) => $"{app}-{engine.Name}";
 
     public static List<AppDatabase> AllOf(AppVersion? app) =>
-        [.. DatabaseEngine.All.Select(engine => Find(app, engine)).OfType<AppDatabase>()];
+        app is null ? [] : [.. app.Settings.Databases.Select(one => new AppDatabase(app.Name, app.Namespace, one))];
 
     public static AppDatabase? Find(AppVersion? app, DatabaseEngine engine) =>
-        app?.Settings.Document.Object(Section, engine.Name) is { } settings
-            ? new(app.Name, app.Namespace, engine, settings) : null;
+        AllOf(app).Find(database => database.Engine == engine);
 
     public string UrlOf(string password) => Engine.UrlOf(password, $"{Name}.{Namespace}.svc:{Engine.Port}");
 
@@ -63,7 +59,7 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseEngine 
         var claim = NewObject("v1", "PersistentVolumeClaim", Claim);
         var spec = claim.ObjectOrNew("spec");
         spec.SetTexts("accessModes", ["ReadWriteOnce"]);
-        spec.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = Size;
+        spec.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = Settings.Size;
         return claim;
     }
 
@@ -97,9 +93,9 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseEngine 
         var wanted = new JsonObject
         {
             ["version"] = $"{Version}",
-            ["image"] = Settings.TextOrNull("image") ?? $"{Engine.Name}:{Version}",
-            ["cpu"] = Settings.At("cpu")?.ToString() ?? "50m",
-            ["memory"] = Settings.At("memory")?.ToString() ?? "",
+            ["image"] = Settings.Image,
+            ["cpu"] = Settings.CpuRequest,
+            ["memory"] = Settings.MemoryLimit ?? "",
         };
         annotations[SettingsAnnotation] = wanted.ToJsonString();
 
@@ -107,7 +103,6 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseEngine 
         var containers = pod.Items("containers").ToList();
         var container = containers.Find(one => one.Text("name") == Engine.Name) ?? containers[0];
         bool HasChanged(string key) => wanted.Text(key) != old.TextOrNull(key);
-        JsonObject Resources(string kind) => container.ObjectOrNew("resources").ObjectOrNew(kind);
         if (HasChanged("version"))
         {
             AppVersion.SetItem(container, "env", "MAJOR_VERSION", "value", $"{Version}");
@@ -115,13 +110,9 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseEngine 
                 pod, "volumes", "data", "persistentVolumeClaim", new JsonObject { ["claimName"] = Claim });
         }
 
-        if (HasChanged("image")) container["image"] = wanted.Text("image");
-        if (HasChanged("cpu")) Resources("requests")["cpu"] = wanted.Text("cpu");
-        if (!HasChanged("memory")) return set;
-        var memory = wanted.Text("memory");
-        Resources("requests")["memory"] = memory == "" ? "128Mi" : memory;
-        if (memory == "") Resources("limits").Remove("memory");
-        else Resources("limits")["memory"] = memory;
+        if (HasChanged("image")) container["image"] = Settings.Image;
+        if (HasChanged("cpu")) AppVersion.SetCpu(container, Settings.CpuRequest);
+        if (HasChanged("memory")) AppVersion.SetMemory(container, Settings.MemoryRequest, Settings.MemoryLimit);
         return set;
     }
 

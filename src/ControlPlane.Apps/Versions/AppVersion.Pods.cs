@@ -40,7 +40,13 @@ internal sealed partial record AppVersion
     private JsonObject NewTemplate(string process)
     {
         var container = new JsonObject { ["name"] = process };
-        if (!IsAdopted) container["resources"] = JsonNode.Parse("""{"requests": {"cpu": "50m", "memory": "64Mi"}}""");
+        if (!IsAdopted)
+        {
+            var requests = container.ObjectOrNew("resources").ObjectOrNew("requests");
+            requests["cpu"] = SettingDefaults.CpuRequest;
+            requests["memory"] = SettingDefaults.ProcessMemoryRequest;
+        }
+
         if (process == Procfile.Web)
         {
             container["readinessProbe"] = WebProbes.NewProbe(path: null);
@@ -65,20 +71,22 @@ internal sealed partial record AppVersion
         };
     }
 
-    private void SetVersion(JsonObject template, string process, JsonObject? oldSettings = null)
+    private void SetVersion(JsonObject template, string process, ProcessSettings? oldSettings = null)
     {
+        var settings = Settings.Of(process);
+        var old = oldSettings ?? new ProcessSettings(Document: null);
         var container = template.Items("spec", "containers").FirstOrDefault(one => one.Text("name") == process)
             ?? throw new UserException(
                 $"deployment/{NameOf(process)} has no container \"{process}\"; restore that name, or delete it");
         var annotations = template.Metadata().ObjectOrNew("annotations");
         annotations[VersionAnnotation] = VersionOf(process);
-        var applied = Settings.Of(process)?.DeepClone().AsObject() ?? [];
-        applied["adopted"] = IsAdopted;
+        var applied = settings.Document?.DeepClone().AsObject() ?? [];
+        applied[AdoptedKey] = IsAdopted;
         annotations[SettingsAnnotation] = applied.ToJsonString();
         container["image"] = Image;
         SetConfig(container);
         SetUser(template.ObjectOrNew("spec"), container);
-        ApplySettings(template.ObjectOrNew("spec"), container, Settings.Of(process), oldSettings);
+        ApplySettings(template.ObjectOrNew("spec"), container, settings, old);
         ProcessCommand.Set(container, Processes[process]);
         if (process != Procfile.Web)
         {
@@ -87,15 +95,18 @@ internal sealed partial record AppVersion
             return;
         }
 
-        WebProbes.Set(annotations, container, Settings.Of(process).At("health"), oldSettings.At("health"), CheckedHost);
+        WebProbes.Set(annotations, container, settings, old, CheckedHost);
         if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
         else annotations.Remove(DynamicPorts.Annotation);
         SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
         SetItem(container, "ports", PortName, "containerPort", Port == 0 ? null : JsonValue.Create(Port));
     }
 
-    private static JsonObject? AppliedSettingsOf(JsonObject? deployment) => JsonNode.Parse(
-        deployment.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation) ?? "{}") as JsonObject;
+    private static ProcessSettings AppliedSettingsOf(JsonObject? deployment)
+    {
+        var applied = deployment.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation);
+        return new(JsonNode.Parse(applied ?? "{}") as JsonObject);
+    }
 
     private string ClaimOf(string volume) => $"{Name}.volume-{volume}";
 
@@ -132,27 +143,30 @@ internal sealed partial record AppVersion
     }
 
     // Applies only the settings that differ from the last deploy's, so that a user's edits of the others stay.
-    private void ApplySettings(JsonObject pod, JsonObject container, JsonObject? settings, JsonObject? old)
+    private void ApplySettings(JsonObject pod, JsonObject container, ProcessSettings settings, ProcessSettings old)
     {
-        bool HasChanged(string key) => !JsonNode.DeepEquals(settings.At(key), old.At(key));
-        JsonObject Resources(string kind) => container.ObjectOrNew("resources").ObjectOrNew(kind);
-        if (HasChanged("cpu")) Resources("requests")["cpu"] = settings.At("cpu")?.ToString() ?? "50m";
-        if (HasChanged("memory"))
+        if (!settings.HasSameCpu(old)) SetCpu(container, settings.CpuRequest);
+        if (!settings.HasSameMemory(old)) SetMemory(container, settings.MemoryRequest, settings.MemoryLimit);
+        if (settings.HasSameVolumes(old)) return;
+        foreach (var name in old.Volumes.Concat(settings.Volumes).Select(volume => volume.Name))
         {
-            var memory = settings.At("memory")?.ToString();
-            Resources("requests")["memory"] = memory ?? "64Mi";
-            if (memory is null) Resources("limits").Remove("memory");
-            else Resources("limits")["memory"] = memory;
-        }
-
-        if (!HasChanged("volumes")) return;
-        foreach (var (name, _) in (old.Object("volumes") ?? []).Concat(settings.Object("volumes") ?? []))
-        {
-            var path = settings.TextOrNull("volumes", name, "path");
+            var path = settings.Volumes.FirstOrDefault(volume => volume.Name == name)?.MountPath;
             var claim = path is null ? null : new JsonObject { ["claimName"] = ClaimOf(name) };
             SetItem(pod, "volumes", name, "persistentVolumeClaim", claim);
             SetItem(container, "volumeMounts", name, "mountPath", path);
         }
+    }
+
+    public static void SetCpu(JsonObject container, string request) =>
+        container.ObjectOrNew("resources").ObjectOrNew("requests")["cpu"] = request;
+
+    /// <param name="limit">Null removes the limit.</param>
+    public static void SetMemory(JsonObject container, string request, string? limit)
+    {
+        var resources = container.ObjectOrNew("resources");
+        resources.ObjectOrNew("requests")["memory"] = request;
+        if (limit is null) resources.ObjectOrNew("limits").Remove("memory");
+        else resources.ObjectOrNew("limits")["memory"] = limit;
     }
 
     /// <summary>Sets a field of a list's named item, or removes the item if the value is null.</summary>

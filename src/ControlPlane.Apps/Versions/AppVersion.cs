@@ -33,6 +33,9 @@ internal sealed partial record AppVersion(
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/app-settings";
 
+    // Stored in that annotation, beside the settings of the process.
+    private const string AdoptedKey = "adopted";
+
     private const string PortName = StartupRequest.PortName;
 
     /// <summary>The flags that the next deploy defaults to, by annotation.</summary>
@@ -44,7 +47,7 @@ internal sealed partial record AppVersion(
     /// <summary>If not empty, replaces all hosts of the Ingress.</summary>
     public IReadOnlyList<string> Hosts { get; init; } = [];
 
-    public AppSettings Settings { get; init; } = new(new JsonObject());
+    public AppSettings Settings { get; init; } = AppSettings.Empty;
 
     /// <summary>The immutable copy of the config, or null before it is made.</summary>
     public string? ConfigSecret { get; init; }
@@ -64,9 +67,8 @@ internal sealed partial record AppVersion(
     /// <summary>The host that checks of <c>web</c> ask for, or null for no check. Not stored.</summary>
     public string? CheckedHost { get; init; }
 
-    public IEnumerable<(string Name, string Size)> Claims => (Settings.Document.Object("processes") ?? [])
-        .SelectMany(process => process.Value.Object("volumes") ?? [])
-        .Select(volume => (ClaimOf(volume.Key), volume.Value.At("size")?.ToString() ?? "1Gi"));
+    public IEnumerable<(string Name, string Size)> Claims =>
+        Settings.Volumes.Select(volume => (ClaimOf(volume.Name), volume.Size));
 
     /// <summary>Whether a new Service gets no cluster IP, which a rootless node could not serve.</summary>
     public bool IsHeadless { get; init; }
@@ -87,7 +89,8 @@ internal sealed partial record AppVersion(
 
     public static string SnapshotPrefix(string app) => $"{app}.config-";
 
-    public static bool PredatesReleases(JsonObject deployment) => AppliedSettingsOf(deployment).Flag("adopted") ?? true;
+    public static bool PredatesReleases(JsonObject deployment) =>
+        AppliedSettingsOf(deployment).Document.Flag(AdoptedKey) ?? true;
 
     /// <summary>Returns the <see cref="VersionOf"/> in a Deployment's template.</summary>
     public static string VersionIn(JsonObject deployment) =>
@@ -107,8 +110,12 @@ internal sealed partial record AppVersion(
     }
 
     /// <summary>Hashes all that a process runs with. It identifies the pods of this version.</summary>
-    public string VersionOf(string process) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(
-        $"{Image}\n{Port}\n{Processes[process]}\n{ConfigSecret}\n{Settings.Of(process)?.ToJsonString()}")), 0, 6);
+    public string VersionOf(string process)
+    {
+        var settings = Settings.Of(process).Document?.ToJsonString();
+        var content = $"{Image}\n{Port}\n{Processes[process]}\n{ConfigSecret}\n{settings}";
+        return Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)), 0, 6);
+    }
 
     /// <summary>Returns the objects of a first deploy.</summary>
     public IEnumerable<JsonObject> NewObjects(TimeSpan timeout)
@@ -157,11 +164,11 @@ internal sealed partial record AppVersion(
             annotations[RolloutOrder.StopFirstAnnotation] = "true";
         }
 
-        RolloutOrder.SetStrategy(deployment, hasVolume: Settings.Of(process).Object("volumes") is { Count: > 0 });
+        RolloutOrder.SetStrategy(deployment, hasVolume: Settings.Of(process).Volumes.Count > 0);
         var old = AppliedSettingsOf(existing);
 
         // Applied only when the setting changes, so that `app scale` outlasts a deploy.
-        if (Settings.Of(process).Number("replicas") is { } replicas && replicas != old.Number("replicas"))
+        if (Settings.Of(process).Replicas is { } replicas && replicas != old.Replicas)
         {
             Scale(deployment, NameOf(process), replicas);
         }

@@ -19,14 +19,15 @@ internal static class Promotion
     }
 
     /// <summary>Returns the source's settings, with the sizes of the processes that the target already has.</summary>
+    /// <remarks>It merges the documents, so that fields of a later release travel too.</remarks>
     public static AppSettings Merge(AppVersion source, AppVersion target)
     {
         var merged = source.Settings.Document.DeepClone().AsObject();
         foreach (var process in SharedProcesses(source, target))
         {
-            var own = target.Settings.Of(process);
-            if (own is null && source.Settings.Of(process) is null) continue;
-            var settings = merged.ObjectOrNew("processes").ObjectOrNew(process);
+            var own = target.Settings.Of(process).Document;
+            if (own is null && !source.Settings.Of(process).IsDeclared) continue;
+            var settings = merged.ObjectOrNew(ProcessSettings.Section).ObjectOrNew(process);
             foreach (var key in Sizes) settings.Restore(key, own ?? []);
 
             // A promotion only adds: without its volume, the target would seem to have lost the files.
@@ -47,8 +48,8 @@ internal static class Promotion
     {
         foreach (var process in SharedProcesses(source, promoted))
         {
-            var theirs = Flatten(source.Settings.Of(process), $"processes.{process}").ToDictionary();
-            var ours = Flatten(promoted.Settings.Of(process), $"processes.{process}").ToDictionary();
+            var theirs = Flatten(source.Settings.Of(process).Document, $"processes.{process}").ToDictionary();
+            var ours = Flatten(promoted.Settings.Of(process).Document, $"processes.{process}").ToDictionary();
             foreach (var field in theirs.Keys.Union(ours.Keys).Order(StringComparer.Ordinal))
             {
                 var their = theirs.GetValueOrDefault(field, "not set");
@@ -60,7 +61,7 @@ internal static class Promotion
     }
 
     private static IEnumerable<string> SharedProcesses(AppVersion source, AppVersion target) =>
-        source.Processes.Keys.Intersect(target.Processes.Keys).Union(["run"]);
+        source.Processes.Keys.Intersect(target.Processes.Keys).Union([ProcessSettings.Run]);
 
     private static IEnumerable<(string Field, string Value)> Flatten(JsonNode? node, string field) => node switch
     {

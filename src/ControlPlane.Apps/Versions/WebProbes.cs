@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Versions;
 
@@ -10,15 +11,14 @@ internal static class WebProbes
     // The short period makes a new pod ready quickly. These keep a slow moment from removing it.
     private const int TimeoutSeconds = 5, FailureThreshold = 10;
 
-    /// <param name="health">The setting: a path, false or null.</param>
-    /// <param name="oldHealth">The one last applied. Unless its path differs, a user's probe stays.</param>
+    /// <param name="old">The settings last applied. Unless their path differs, a user's probe stays.</param>
     /// <param name="host">Null if the app does not speak HTTP/1.1.</param>
     public static void Set(
-        JsonObject annotations, JsonObject container, JsonNode? health, JsonNode? oldHealth, string? host)
+        JsonObject annotations, JsonObject container, ProcessSettings settings, ProcessSettings old, string? host)
     {
-        var path = health.TextOrNull();
+        var path = settings.HealthPath;
         var request = host is null ? null : new StartupRequest(host.Replace("*", "www"), path ?? "/");
-        if (path != oldHealth.TextOrNull()) container["readinessProbe"] = NewProbe(path);
+        if (path != old.HealthPath) container["readinessProbe"] = NewProbe(path);
         var probe = container.Object("readinessProbe");
         var isGenerated = probe is not null && IsGenerated(probe, path);
         if (isGenerated) Update(probe!, request);
@@ -26,7 +26,7 @@ internal static class WebProbes
         // A user's probe that does more than open the port already defines what healthy means.
         var hasOwnCheck = container["startupProbe"] is not null
             || (!isGenerated && probe is not null && probe["tcpSocket"] is null);
-        if (request is null || hasOwnCheck || health.Flag() == false) annotations.Remove(StartupRequest.Annotation);
+        if (request is null || hasOwnCheck || settings.IsCheckDisabled) annotations.Remove(StartupRequest.Annotation);
         else annotations[StartupRequest.Annotation] = request.ToString();
     }
 

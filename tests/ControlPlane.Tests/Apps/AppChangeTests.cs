@@ -23,7 +23,7 @@ public sealed class AppChangeTests
         var target = App("{replicas: 3, volumes: {own: {path: /own}}}") with { Namespace = "production" };
         var promoted = target with { Settings = Promotion.Merge(source, target) };
         Assert.Equal(["shop.volume-data", "shop.volume-own"], promoted.Claims.Select(claim => claim.Name));
-        Assert.Equal("/up", promoted.Settings.Of("web").Text("health"));
+        Assert.Equal("/up", promoted.Settings.Of("web").HealthPath);
         Assert.Equal(
             [
                 "processes.web.memory is not set in production, and 1Gi in staging",

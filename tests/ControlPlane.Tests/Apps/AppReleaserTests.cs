@@ -44,7 +44,7 @@ public sealed class AppReleaserTests
             isKilled = await Record.ExceptionAsync(() => app.ReleaseAsync("two", "new")) is IOException;
             foreach (var lease in app.Api.All(Lease.Resource)) await new ReleaseLock(app.Api, lease).RecoverAsync(Stop);
             states.Add(await app.StateAsync());
-            Assert.DoesNotContain(PendingChanges.Annotation, app.Api.Dump());
+            Assert.DoesNotContain(PendingRecord.Annotation, app.Api.Dump());
         }
 
         Assert.Equal([First, Second], states.Distinct());
@@ -69,7 +69,7 @@ public sealed class AppReleaserTests
     {
         var app = new App();
         var version = App.VersionOf("one", "old");
-        version.Settings.Of("web")!["volumes"] = JsonNode.Parse("""{"data": {"path": "/data"}}""");
+        version.Settings.Of("web").Document!["volumes"] = JsonNode.Parse("""{"data": {"path": "/data"}}""");
         await app.Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(version, [], "")), Stop);
         var store = new AppStore(app.Api, "ns", "shop");
         var key = store.KeyOf(Deployment.Resource, "shop-web");

@@ -51,7 +51,8 @@ public sealed class AppServicesTests : IDisposable
     public async Task A_subdirectory_belongs_to_its_project_unless_it_is_an_app()
     {
         var inner = Directory.CreateDirectory(Path.Combine(_root, "src", "blog")).FullName;
-        Task<string> FindAsync(string? given = null) => AppNames.FindAsync(given, inner, _api, "default", Stop);
+        Task<string> FindAsync(string? given = null) =>
+            AppNameResolver.ForAppCommandAsync(given, inner, _api, "default", Stop);
         Assert.Equal("blog", await FindAsync());
         var app = App("name: shop");
         Assert.Equal("shop", await FindAsync());
@@ -68,14 +69,14 @@ public sealed class AppServicesTests : IDisposable
     {
         var renamed = Store with { Name = "store" };
         await CommitAsync(App("name: shop"));
-        await AppNames.RequireNoRenameAsync(renamed, _root, Stop);
+        await RenameGuard.RequireNoRenameAsync(renamed, _root, Stop);
         await CommitAsync(App($"name: shop\n{Postgres}"), number: 2);
-        await AppNames.RequireNoRenameAsync(Store, _root, Stop);
-        await AppNames.RequireNoRenameAsync(renamed, "/home/unrelated", Stop);
+        await RenameGuard.RequireNoRenameAsync(Store, _root, Stop);
+        await RenameGuard.RequireNoRenameAsync(renamed, "/home/unrelated", Stop);
         foreach (var directory in (string[])[_root, "/home/shop"])
         {
             var error = await Assert.ThrowsAsync<UserException>(
-                () => AppNames.RequireNoRenameAsync(renamed, directory, Stop));
+                () => RenameGuard.RequireNoRenameAsync(renamed, directory, Stop));
             Assert.Contains("Set `name: shop`", error.Message);
         }
     }
@@ -130,7 +131,7 @@ public sealed class AppServicesTests : IDisposable
         var source = App("databases: {redis: {version: 8, image: 'controlplane.internal/default/redis:8'}}");
         var promoted = DatabaseCarryOver.ForPromotion(
             source with { Namespace = "live" }, source, null, [], TerminalWriter.Null);
-        Assert.Equal("controlplane.internal/live/redis:8", AppDatabase.AllOf(promoted)[0].Settings.Text("image"));
+        Assert.Equal("controlplane.internal/live/redis:8", AppDatabase.AllOf(promoted)[0].Settings.Image);
     }
 
     [Fact]
@@ -191,10 +192,10 @@ public sealed class AppServicesTests : IDisposable
 
     private AppVersion App(string yaml)
     {
-        File.WriteAllText(Path.Combine(_root, AppSettings.FileName), yaml);
+        File.WriteAllText(Path.Combine(_root, Appfile.FileName), yaml);
         return new("shop", "default", "image", new Dictionary<string, string> { ["web"] = "serve" }, 8080)
         {
-            Settings = AppSettings.Read(_root, ["web"]),
+            Settings = Appfile.Read(_root, ["web"]),
         };
     }
 }

@@ -55,10 +55,10 @@ public sealed class AppSettingsTests : IDisposable
 
     private AppVersion App(string yaml)
     {
-        File.WriteAllText(Path.Combine(_root, AppSettings.FileName), yaml);
+        File.WriteAllText(Path.Combine(_root, Appfile.FileName), yaml);
         return new("shop", "default", "image", new Dictionary<string, string> { ["web"] = "serve" }, 8080)
         {
-            Settings = AppSettings.Read(_root, ["web"]),
+            Settings = Appfile.Read(_root, ["web"]),
         };
     }
 }

@@ -154,7 +154,8 @@ public sealed class DeployPlannerTests : IDisposable
         Dictionary<string, string> AfterImage(Dictionary<string, string> stored)
         {
             var request = new DeployRequest(_scratch.DirectoryPath) { Image = "shop:2" };
-            return new DeployPlanner(request, new(request.Directory, []), [], []) { Stored = stored }.Plan().Flags;
+            var project = new Project(request.Directory, []);
+            return new DeployPlanner(request, project, [], AppSettings.Empty) { Stored = stored }.Plan().Flags;
         }
     }
 
@@ -168,14 +169,13 @@ public sealed class DeployPlannerTests : IDisposable
         var current = new AppVersion("shop", "default", "shop:1", first.Processes, 80) { Settings = first.Settings };
         var request = new DeployRequest(_scratch["elsewhere"]) { Image = "shop:2" };
 
-        var kept = AppDefinition.Read(request).OrThatOf(current, request);
+        Assert.True(AppDefinition.HasOnlyImage(request));
+        var kept = AppDefinition.Read(request).InheritFrom(current);
         Assert.Equal(["worker"], kept.Processes.Keys);
         Assert.Equal(["processes", "schedules"], kept.Settings.Document.Select(section => section.Key));
 
         Write("elsewhere/Appfile.yaml");
-        var replaced = AppDefinition.Read(request).OrThatOf(current, request);
-        Assert.Empty(replaced.Processes);
-        Assert.Empty(replaced.Settings.Document);
+        Assert.False(AppDefinition.HasOnlyImage(request));
     }
 
     [Theory]
@@ -185,9 +185,9 @@ public sealed class DeployPlannerTests : IDisposable
     public void A_misspelled_Appfile_is_found_unless_the_real_one_exists(string name)
     {
         Write($"{name}|Appfile.rb");
-        Assert.Equal([name], AppSettings.MisspelledFilesIn(_scratch.DirectoryPath));
+        Assert.Equal([name], Appfile.MisspelledFilesIn(_scratch.DirectoryPath));
         Write("Appfile.yaml");
-        Assert.Empty(AppSettings.MisspelledFilesIn(_scratch.DirectoryPath));
+        Assert.Empty(Appfile.MisspelledFilesIn(_scratch.DirectoryPath));
     }
 
     private static string FromOf(DeployPlan plan) => Assert.IsType<LayerPlan>(plan).From;
@@ -200,10 +200,10 @@ public sealed class DeployPlannerTests : IDisposable
         Write(files);
         var directory = _scratch.DirectoryPath;
         var processes = Procfile.Read(_scratch["Procfile"]);
-        var settings = AppSettings.Read(directory, processes.Keys);
+        var settings = Appfile.Read(directory, processes.Keys);
         var project = new Project(directory, AppFiles.List(directory, Stop));
         var request = new DeployRequest(directory) { From = from };
-        return new DeployPlanner(request, project, processes, settings.Document) { Stored = stored ?? [] }.Plan();
+        return new DeployPlanner(request, project, processes, settings) { Stored = stored ?? [] }.Plan();
     }
 
     private void Write(string files)

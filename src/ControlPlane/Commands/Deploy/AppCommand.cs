@@ -248,7 +248,7 @@ internal sealed class AppCommand(Terminal terminal)
             var limit = waits ? timeout.Get(parsed) : TimeSpan.Zero;
             if (waits && limit <= TimeSpan.Zero) throw new InputException("--timeout must be positive, such as 10m");
             using var cluster = options.Connect(parsed, terminal);
-            var name = await AppNames.FindAsync(
+            var name = await AppNameResolver.ForAppCommandAsync(
                 parsed.GetValue(app), Environment.CurrentDirectory, cluster.Client, cluster.Namespace, stop);
             var store = new AppStore(cluster.Client, cluster.Namespace, name);
             return await handle(new(cluster, store, terminal, limit), parsed, stop);

@@ -1,0 +1,3 @@
+#!/bin/sh -e
+# Writes a dump in the custom format to standard output.
+exec pg_dump -Fc

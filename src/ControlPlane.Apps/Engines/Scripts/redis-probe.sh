@@ -1,0 +1,3 @@
+#!/bin/sh -e
+# Succeeds once the server has loaded its data.
+[ "`redis-cli ping`" = PONG ]

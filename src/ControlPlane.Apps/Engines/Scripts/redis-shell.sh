@@ -1,0 +1,3 @@
+#!/bin/sh -e
+# The arguments are the user's.
+exec redis-cli "$@"

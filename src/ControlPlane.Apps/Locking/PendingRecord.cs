@@ -1,0 +1,51 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Controllers.Deployments;
+
+namespace ControlPlane.Apps.Locking;
+
+/// <summary>
+/// A change that depends on whether a release commits. It is recorded on the object that it changes, which proves that
+/// the client may write that object (ADR 137). Servers and clients of different releases exchange it as the annotation
+/// <c>LOCK,RELEASE,ACTION[,ARGUMENT…]</c>.
+/// </summary>
+/// <param name="LockUid">The UID of the Lease under which it was written.</param>
+/// <param name="Release">The name of the ConfigMap whose creation commits the release.</param>
+internal sealed record PendingRecord(string LockUid, string Release, PendingAction Action)
+{
+    public const string Annotation = Revisions.ReleasePending;
+
+    /// <returns>Null if the object has no record, or a malformed one.</returns>
+    public static PendingRecord? Read(JsonObject document)
+    {
+        var fields = document.Text("metadata", "annotations", Annotation).Split(',');
+        if (fields is not [var lockUid, var release, var name, .. var arguments]) return null;
+        var action = SelectRules.Parse(name, arguments) ?? new PendingAction(name);
+        return new(lockUid, release, action);
+    }
+
+    public void WriteTo(JsonObject document)
+    {
+        string[] fields = [LockUid, Release, Action.Name, .. Action.FormatArguments()];
+        document.Metadata().ObjectOrNew("annotations")[Annotation] = string.Join(',', fields);
+    }
+}
+
+/// <summary>What a <see cref="PendingRecord"/> does. One of a later release is removed without effect.</summary>
+internal record PendingAction(string Name)
+{
+    /// <summary>Deletes the object if the release commits.</summary>
+    public static PendingAction Obsolete { get; } = new("obsolete");
+
+    /// <summary>Deletes the object unless the release commits.</summary>
+    public static PendingAction Created { get; } = new("created");
+
+    /// <summary>Marks the Secret that <see cref="ConfigTarget"/> copies.</summary>
+    public static PendingAction ConfigSource { get; } = new("config-source");
+
+    /// <summary>Replaces the Secret's data with that of <see cref="ConfigSource"/> if the release commits.</summary>
+    public static PendingAction ConfigTarget { get; } = new("config-target");
+
+    /// <summary>An argument must not contain a comma.</summary>
+    public virtual string[] FormatArguments() => [];
+}

@@ -1,0 +1,75 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.Apps.Settings;
+
+/// <summary>An entry of the Appfile's <c>processes</c>.</summary>
+/// <param name="Document">Null if the process has no entry.</param>
+internal sealed record ProcessSettings(JsonObject? Document)
+{
+    public const string Section = "processes";
+
+    /// <summary>The entry for the pods of <c>app run</c>.</summary>
+    public const string Run = "run";
+
+    private static readonly SettingRule[] JobRules =
+        [SettingRule.Cpu("cpu"), SettingRule.Bytes("memory"), SettingRule.Mapping("volumes")];
+
+    private static readonly SettingRule[] WorkerRules = [.. JobRules, SettingRule.Count("replicas")];
+
+    private static readonly SettingRule[] WebRules =
+    [
+        .. WorkerRules,
+        new("health", value => value.Text().StartsWith('/') || value.Flag() == false,
+            $"{SettingRule.PathExpected}, or false"),
+    ];
+
+    public bool IsDeclared => Document is not null;
+
+    public string CpuRequest => Document.At("cpu")?.ToString() ?? SettingDefaults.CpuRequest;
+
+    public string MemoryRequest => MemoryLimit ?? SettingDefaults.ProcessMemoryRequest;
+
+    public string? MemoryLimit => Document.At("memory")?.ToString();
+
+    /// <summary>Null to leave the number to <c>app scale</c>.</summary>
+    public long? Replicas => Document.Number("replicas");
+
+    /// <summary>The path of the readiness probe, or null for a TCP probe.</summary>
+    public string? HealthPath => Document.TextOrNull("health");
+
+    /// <summary>Whether new pods get no HTTP request: <c>health: false</c>.</summary>
+    public bool IsCheckDisabled => Document.Flag("health") == false;
+
+    public IReadOnlyList<VolumeSettings> Volumes =>
+        [.. (Document.Object("volumes") ?? []).Select(entry => new VolumeSettings(entry.Key, entry.Value))];
+
+    public static void ValidateSection(
+        JsonObject? section, IReadOnlyList<string> processes, IReadOnlyList<string> schedules)
+    {
+        string[] names = [.. processes, .. schedules, Run];
+        SettingRule.Validate(section, Section, [.. names.Select(SettingRule.Any)]);
+        foreach (var (name, entry) in section ?? [])
+        {
+            var path = $"{Section}.{name}";
+            SettingRule.Validate(entry, path, RulesOf(name));
+            foreach (var volume in new ProcessSettings(entry as JsonObject).Volumes) volume.Validate(path);
+        }
+
+        SettingRule[] RulesOf(string name)
+        {
+            if (name == Procfile.Web) return WebRules;
+            return name == Procfile.Release || schedules.Contains(name) ? JobRules : WorkerRules;
+        }
+    }
+
+    public bool HasSameCpu(ProcessSettings other) => HasSame("cpu", other);
+
+    public bool HasSameMemory(ProcessSettings other) => HasSame("memory", other);
+
+    public bool HasSameVolumes(ProcessSettings other) => HasSame("volumes", other);
+
+    // Compares what was written, so setting a field to its default is a change.
+    private bool HasSame(string key, ProcessSettings other) =>
+        JsonNode.DeepEquals(Document.At(key), other.Document.At(key));
+}

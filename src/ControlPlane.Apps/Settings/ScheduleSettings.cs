@@ -1,0 +1,51 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Schedules;
+
+namespace ControlPlane.Apps.Settings;
+
+/// <summary>An entry of the Appfile's <c>schedules</c>.</summary>
+internal sealed record ScheduleSettings(string Name, JsonNode? Document)
+{
+    public const string Section = "schedules";
+
+    // With the app's name, it must fit the 52 characters of a CronJob's.
+    private const int NameLengthMax = 19;
+
+    private static readonly SettingRule[] Rules =
+    [
+        new("schedule", SettingRule.IsCron, SettingRule.CronExpected),
+        SettingRule.Text("command"),
+        new("timeZone", value => value.Text() != "" && TimeZones.TryFind(value.Text(), out _),
+            "a zone such as Europe/Paris"),
+    ];
+
+    /// <summary>A cron expression.</summary>
+    public string Schedule => Document.Text("schedule");
+
+    /// <summary>A shell command.</summary>
+    public string Command => Document.Text("command");
+
+    public string TimeZone => Document.TextOrNull("timeZone") ?? SettingDefaults.TimeZone;
+
+    public void Validate(IReadOnlyList<string> processes)
+    {
+        var path = $"{Section}.{Excerpt.Of(Name, 60)}";
+        if (!AppName.IsValid(Name) || Name.Length > NameLengthMax)
+        {
+            throw SettingRule.Error($"the name of {path} must be at most {NameLengthMax} lowercase letters, digits "
+                + "and hyphens, starting with a letter");
+        }
+
+        var isReserved = Name is Procfile.Web or Procfile.Release or ProcessSettings.Run or BuildSettings.Section;
+        if (isReserved || processes.Contains(Name))
+        {
+            throw SettingRule.Error($"{path} has the name of a process; rename it");
+        }
+
+        SettingRule.Validate(Document, path, Rules);
+        if (Schedule == "") throw SettingRule.Invalid($"{path}.schedule", null, SettingRule.CronExpected);
+        if (Command.Trim() != "") return;
+        throw SettingRule.Invalid($"{path}.command", Document.At("command"), "a shell command");
+    }
+}

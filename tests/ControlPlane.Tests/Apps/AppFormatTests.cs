@@ -1,0 +1,264 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Harness;
+using ControlPlane.Platform;
+using ControlPlane.Tests.Controllers;
+using ControlPlane.Tests.InMemory;
+
+namespace ControlPlane.Tests.Apps;
+
+/// <summary>Compares today's formats with what <c>tests/releases/write-apps</c> has recorded of 0.4's binary.</summary>
+public sealed class AppFormatTests
+{
+    private const string Inputs = "tests/releases/apps";
+
+    private readonly JsonNode _golden = JsonNode.Parse(Repository.Read($"{Inputs}/7fefa6d0.json"))!;
+    private readonly ControllerStage _stage = new(TimeProvider.System);
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void A_first_deploy_has_the_same_objects_byte_for_byte()
+    {
+        var (processes, settings) = ReadInput("full");
+        var app = ReleaseOf("default", 1).Version with
+        {
+            Processes = processes,
+            Settings = settings,
+            Hosts = settings.Hosts,
+            UserId = settings.UserId,
+            ConfigSecret = null,
+        };
+        Assert.Equal(
+            _golden.Items("dryRun").Select(item => item.ToJsonString()),
+            app.NewObjects(TimeSpan.FromMinutes(5)).Select(item => item.ToJsonString()));
+    }
+
+    [Theory]
+    [InlineData("default", 1)]
+    [InlineData("default", 2)]
+    [InlineData("production", 1)]
+    [InlineData("production", 2)]
+    public void A_release_is_read_and_written_back_byte_for_byte(string @namespace, int number)
+    {
+        var stored = Stored("ConfigMap", @namespace, $"shop.v{number}");
+        var release = ReleaseOf(@namespace, number) with { Time = "" };
+        var written = release.ToConfigMap(new AppStore(_stage.Api, @namespace, "shop"));
+        Assert.Equal(stored.Text("data", "release.json"), written.Text("data", "release.json"));
+        Assert.True(JsonNode.DeepEquals(stored.At("metadata", "labels"), written.At("metadata", "labels")));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void An_Appfile_is_stored_with_the_same_bytes(int number) => Assert.Equal(
+        ReleaseOf("default", number).Version.Settings.Document.ToJsonString(),
+        ReadInput($"v{number}").Settings.Document.ToJsonString());
+
+    [Fact]
+    public void A_promotion_stores_the_same_settings()
+    {
+        var promoted = Promote(ReleaseOf("default", 2).Version, ReleaseOf("production", 1).Version);
+        Assert.Equal(
+            ReleaseOf("production", 2).Version.Settings.Document.ToJsonString(),
+            promoted.Settings.Document.ToJsonString());
+    }
+
+    [Fact]
+    public void An_unchanged_deploy_restarts_no_database_and_no_process()
+    {
+        var app = ReleaseOf("default", 2).Version with { Settings = ReadInput("v2").Settings, CheckedHost = "c.test" };
+        var databases = AppDatabase.AllOf(app);
+        Assert.Equal(["shop-postgres", "shop-redis"], databases.Select(database => database.Name));
+        foreach (var database in databases) AssertSameSpec("StatefulSet", database.Name, database.StatefulSetOf);
+        AssertSameSpec("Deployment", "shop-web", stored => app.DeploymentOf("web", stored));
+
+        void AssertSameSpec(string kind, string name, Func<JsonObject, JsonObject> update)
+        {
+            var stored = Stored(kind, "default", name);
+            var updated = update(stored.DeepClone().AsObject());
+
+            // The API server drops a field that is null.
+            var sent = Regex.Replace(updated["spec"]!.ToJsonString(), @",""\w+"":null", "");
+            Assert.Equal(stored["spec"]!.ToJsonString(), sent);
+        }
+    }
+
+    [Fact]
+    public void Settings_of_a_later_release_survive_a_rollback_and_a_promotion()
+    {
+        var configMap = Stored("ConfigMap", "default", "shop.v2");
+        var data = JsonNode.Parse(configMap.Text("data", "release.json"))!;
+        string[][] places = [[], ["processes", "web"], ["schedules", "tidy"], ["databases", "redis"]];
+        foreach (var place in places) data["settings"].Object(place)!["later"] = "kept";
+        configMap["data"]!["release.json"] = data.ToJsonString();
+        var version = Read(configMap).Version;
+
+        var rollback = DatabaseCarryOver.ForRollback(new ReleaseRequest(version, [], ""), version, []);
+        var target = ReleaseOf("production", 1).Version;
+        var promoted = Promote(version, target with { Settings = target.Settings.WithDatabases([]) });
+        foreach (var next in (AppVersion[])[rollback.Version, promoted])
+        {
+            var written = new AppRelease(3, next, "", "").ToJson()["settings"];
+            Assert.All(places, place => Assert.Equal("kept", written.Object(place).Text("later")));
+        }
+    }
+
+    [Fact]
+    public void An_invalid_Appfile_gets_the_same_message()
+    {
+        using var scratch = new Scratch();
+        Assert.NotEmpty(_golden.Items("errors"));
+        Assert.All(_golden.Items("errors"), golden =>
+        {
+            File.WriteAllText(scratch[Appfile.FileName], golden.Text("appfile"));
+            var error = Assert.Throws<UserException>(
+                () => Appfile.Read(scratch.DirectoryPath, ["release", "web", "worker"]));
+            Assert.Equal(golden.Text("error"), $"error: {error.Message}");
+        });
+    }
+
+    [Fact]
+    public void Every_record_is_understood_and_written_back_byte_for_byte()
+    {
+        var undos = new List<UndoRecord>();
+        var actions = new List<PendingAction>();
+        foreach (var golden in _golden.Items("records"))
+        {
+            var stored = Annotated(golden.Text("key"), golden.Text("value"));
+            var written = new JsonObject();
+            if (UndoRecord.Read(stored) is { } undo)
+            {
+                undo.WriteTo(written);
+                undos.Add(undo with { LockUid = "" });
+            }
+            else if (PendingRecord.Read(stored) is { } pending)
+            {
+                pending.WriteTo(written);
+                actions.Add(pending.Action);
+            }
+
+            Assert.Equal(stored.ToJsonString(), written.ToJsonString());
+        }
+
+        Assert.Contains(new UndoRecord("", "shop.v2", "1", 2), undos);
+        Assert.Contains(undos, undo => undo is { Release: "shop.v1", IsNew: true, Replicas: null });
+        Assert.Contains(actions, one => one is SelectRules { Count: 3, IfCommitted: [0, 1], IfReverted: [1, 2] });
+        Assert.Equal(
+            [PendingAction.ConfigSource, PendingAction.ConfigTarget, PendingAction.Created, PendingAction.Obsolete],
+            actions.Where(action => action is not SelectRules).Distinct().OrderBy(action => action.Name));
+    }
+
+    [Fact]
+    public async Task The_same_releases_write_the_same_records()
+    {
+        var written = new SortedSet<string>(StringComparer.Ordinal);
+        var client = new FaultInjectingClient(_stage.Api) { AfterWrite = Collect };
+        var store = new AppStore(client, "ns", "shop");
+        var silent = TerminalWriter.Null;
+        var releaser = new AppReleaser(new ReleaseContext(store, null!, "", silent, silent, TimeSpan.FromSeconds(20)));
+
+        await ReleaseAsync(1);
+        var worker = store.KeyOf(Deployment.Resource, "shop-worker");
+        await store.WriteAsync(worker, stored => AppVersion.Scale(stored, worker.Name, 2), Stop);
+        await ReleaseAsync(2);
+
+        var expected = _golden.Items("records")
+            .Select(one => Describe(one.Text("kind"), one.Text("name"), one.Text("value")));
+        Assert.Equal(expected.Order(StringComparer.Ordinal), written);
+
+        // No pod runs here, so one variable replaces the databases and their URLs.
+        Task ReleaseAsync(int number)
+        {
+            var stored = ReleaseOf("default", number).Version;
+            var settings = stored.Settings.WithDatabases([]);
+            var app = stored with { Namespace = "ns", Settings = settings, Hosts = settings.Hosts, IsHeadless = true };
+            var request = new ReleaseRequest(app, new() { ["URL"] = "eA==" }, "");
+            return releaser.ReleaseAsync(() => Task.FromResult(request), Stop);
+        }
+
+        void Collect(ResourceKey key)
+        {
+            if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
+            var annotations = _stage.Api.Find(key)?.ToDocument().Object("metadata", "annotations");
+            foreach (var name in (string[])[UndoRecord.Annotation, PendingRecord.Annotation])
+            {
+                if (annotations.TextOrNull(name) is not { } record) continue;
+                written.Add(Describe(key.Resource.Kind.Kind, key.Name, record));
+            }
+        }
+
+        // The lock's UID and the suffix of a config Secret are random.
+        static string Describe(string kind, string name, string record) =>
+            $"{kind}/{Regex.Replace(name, "-[0-9a-f]{8}$", "")}: {record.Split(',', 2)[1]}";
+    }
+
+    [Theory]
+    [InlineData("later,1")]
+    [InlineData("rules,1,0")]
+    [InlineData("rules,7,0,0")]
+    public async Task An_action_that_is_unknown_or_does_not_fit_is_removed_without_effect(string action)
+    {
+        var store = new AppStore(_stage.Api, "ns", "shop");
+        var silent = TerminalWriter.Null;
+        var held = await new AppReleaser(new ReleaseContext(store, null!, "", silent, silent, TimeSpan.FromSeconds(20)))
+            .LockAsync(Stop);
+        var app = ReleaseOf("default", 1).Version with { Namespace = "ns", Hosts = ["a.test", "b.test"] };
+        var ingress = held.WithPending(app.IngressOf(null), "shop.v1", new PendingAction(action));
+        var key = (await store.CreateAsync(IngressView.Resource, ingress, Stop)).Key;
+
+        await held.ResolveAsync(Stop);
+
+        var resolved = _stage.Api.Find(key)!.ToDocument();
+        Assert.Null(PendingRecord.Read(resolved));
+        Assert.Equal(["a.test", "b.test"], AppVersion.HostsOf(resolved));
+    }
+
+    private static (SortedDictionary<string, string> Processes, AppSettings Settings) ReadInput(string name)
+    {
+        var directory = Path.Combine(Repository.Root, Inputs, name);
+        var processes = Procfile.Read(Path.Combine(directory, nameof(Procfile)));
+        return (processes, Appfile.Read(directory, processes.Keys));
+    }
+
+    private static AppVersion Promote(AppVersion source, AppVersion target)
+    {
+        var merged = target with { Processes = source.Processes, Settings = Promotion.Merge(source, target) };
+        var scheduled = AppSchedules.ForPromotion(merged, source);
+        return DatabaseCarryOver.ForPromotion(scheduled, source, target, [], TerminalWriter.Null);
+    }
+
+    private static JsonObject Annotated(string key, string value)
+    {
+        var document = new JsonObject();
+        document.Metadata().ObjectOrNew("annotations")[key] = value;
+        return document;
+    }
+
+    private static AppRelease Read(JsonObject configMap)
+    {
+        var metadata = configMap.Metadata();
+        var stored = new ResourceObject(
+            ConfigMap.Resource, metadata.Text("namespace"), metadata.Text("name"), "uid", 1, JsonBytes.Of(configMap));
+        return AppRelease.Of(stored);
+    }
+
+    private AppRelease ReleaseOf(string @namespace, int number) =>
+        Read(Stored("ConfigMap", @namespace, $"shop.v{number}"));
+
+    private JsonObject Stored(string kind, string @namespace, string name) => _golden.Items("stored").Single(item =>
+        item.Text("kind") == kind && item.Text("metadata", "namespace") == @namespace
+        && item.Text("metadata", "name") == name);
+}

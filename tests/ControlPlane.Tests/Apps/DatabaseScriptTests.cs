@@ -1,0 +1,38 @@
+using ControlPlane.Apps.Engines;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
+
+namespace ControlPlane.Tests.Apps;
+
+public sealed class DatabaseScriptTests
+{
+    private static readonly List<string> Files = [.. Repository.Files("src/ControlPlane.Apps/Engines/Scripts", ".sh")];
+
+    [Fact]
+    public async Task ShellCheck_finds_nothing_in_the_scripts()
+    {
+        var shellCheck = TestImage.FindBinary("shellcheck");
+        Assert.SkipWhen(shellCheck is null, "shellcheck is not installed");
+        var result = await BinaryProcess.RunAsync(shellCheck, Repository.Root, null, Files);
+        Assert.True(result.ExitCode == 0, result.Output + result.Error);
+    }
+
+    [Fact]
+    public void Every_script_of_an_engine_is_a_file_and_every_file_is_used()
+    {
+        var used = DatabaseEngine.All.SelectMany(ScriptsOf).OfType<string>().Append(DatabaseScripts.Read("prelude"));
+        var embedded = Files.Select(path => DatabaseScripts.Read(Path.GetFileNameWithoutExtension(path)));
+        Assert.Equal(embedded.Order(), used.Order());
+
+        static string?[] ScriptsOf(DatabaseEngine one) =>
+            [one.Start, one.PreStop, one.Probe, one.Backup, one.Shell, one.Export, one.Load, one.Commit];
+    }
+
+    // Kubernetes would replace $$ with $, and $(NAME) with the value of a variable.
+    [Fact]
+    public void No_script_of_a_pod_template_has_what_Kubernetes_expands() => Assert.All(DatabaseEngine.All, engine =>
+    {
+        string?[] scripts = [engine.Start, engine.PreStop, engine.Probe, engine.Backup];
+        Assert.DoesNotMatch(@"\$[$(]", DatabaseEngine.WithPrelude(string.Join('\n', scripts)));
+    });
+}
