@@ -16,8 +16,8 @@ namespace ControlPlane.Scheduler.Preemption;
 /// <item>A pod within a guarantee is no victim, and one that would be within a guarantee preempts.</item>
 /// <item>The victim's queue must keep its guarantee. Then the higher tier preempts.</item>
 /// <item>In one tier, the two siblings at which the queues' paths part are compared. The victim's side must be above
-/// its equal part, and without the victim its weighted share must be at least that of the pod's side with the
-/// pod.</item>
+/// its equal part in a resource that both pods request. What it keeps without the victim must satisfy
+/// <see cref="SideShare.CanTakeFrom"/>.</item>
 /// </list>
 /// </remarks>
 public sealed class PreemptionRule
@@ -40,7 +40,7 @@ public sealed class PreemptionRule
         _tier = new(tree, pod.Queue.Tier);
         Pod = pod;
         Reservation = reservation;
-        Requests = CountedOf(tree.Table, requests, pod.Class.IsRevocable);
+        Requests = CountedOf(tree, requests);
         Guarantee = pod.Class.IsRevocable ? null : tree.FindGuarantee(pod.Queue, requests);
         Situation = PreemptionHistory.SituationOf(tree, pod.Queue, Requests);
     }
@@ -52,7 +52,7 @@ public sealed class PreemptionRule
 
     internal Reservation? Reservation { get; }
 
-    /// <summary>The resources that count for shares: those that the pod requests, and always CPU and memory.</summary>
+    /// <summary>What the pod requests of each resource that counts for shares, which can be 0.</summary>
     internal ImmutableArray<ResourceAmount> Requests { get; }
 
     /// <summary>Identifies the pod's size and its queue's usage.</summary>
@@ -132,20 +132,14 @@ public sealed class PreemptionRule
     /// </summary>
     internal int LevelOf(QueueNode queue) => RivalOf(queue).Level;
 
-    // If only requested resources counted, a queue with most of the CPUs could evict others for pods without a CPU
-    // request, at no cost to its own share.
-    private static ImmutableArray<ResourceAmount> CountedOf(
-        NodeTable table, ImmutableArray<ResourceAmount> requests, bool isRevocable)
-    {
-        var counted = requests.Where(request => request.Amount > 0).ToList();
-        foreach (var regular in (ReadOnlySpan<int>)[NodeTable.CpuResource, NodeTable.MemoryResource])
-        {
-            var resource = isRevocable ? table.RevocableOf(regular) : regular;
-            if (NodeTable.AmountOf(requests, resource) == 0) counted.Add(new(resource, 0));
-        }
-
-        return [.. counted.Where(request => table.TotalOf(request.Resource) > 0)];
-    }
+    // Every resource counts, whatever the pod requests. If the measure depended on the pod, two queues could each be
+    // the poorer one, and would preempt each other without end.
+    private static ImmutableArray<ResourceAmount> CountedOf(QueueTree tree, ImmutableArray<ResourceAmount> requests) =>
+    [
+        .. tree.Resources.Union(requests.Select(request => request.Resource))
+            .Where(resource => tree.Table.TotalOf(resource) > 0)
+            .Select(resource => new ResourceAmount(resource, NodeTable.AmountOf(requests, resource))),
+    ];
 
     private bool DisplacesRevocable =>
         !Pod.Class.IsRevocable && (Pod.IsCritical || Pod.Queue.Tier != QueueTier.Preemptible);
@@ -204,12 +198,14 @@ public sealed class PreemptionRule
             var change = ChangeOf(rival.Side, resource, victim);
             var left = (double)_tree.RunningOf(rival.Side, resource) + change - AmountOf(victim, resource);
             share = Math.Max(share, left / (double)_tree.Table.TotalOf(resource));
-            if (isAboveEqualPart || Requests[index].Amount == 0) continue;
+            // An empty victim stands for any pod.
+            var isHeld = victim.Requests.IsEmpty || NodeTable.AmountOf(victim.Requests, resource) > 0;
+            if (isAboveEqualPart || Requests[index].Amount == 0 || !isHeld) continue;
             var equalPart = _tier.PoolOf(rival.Side.Parent!, resource) * _tier.FractionOf(rival.Side, rival.OwnSide);
             isAboveEqualPart = _tier.UsedBy(rival.Side, resource) + change > equalPart * (1 + Guarantees.Rounding);
         }
 
-        return isAboveEqualPart && share / rival.Side.Settings.Weight >= rival.OwnShare * (1 - Guarantees.Rounding);
+        return isAboveEqualPart && rival.OwnShare.CanTakeFrom(share / rival.Side.Settings.Weight);
     }
 
     // A reservation is judged as if it ran. It never counts against the running pods of its queue.
@@ -235,7 +231,8 @@ public sealed class PreemptionRule
         var (ownSide, side) = Pod.Queue.SidesWith(queue);
         var level = (int)(32 * Math.Log2(Math.Max(ShareOf(side, podCount: 0), Guarantees.Rounding)));
         var isHeld = _history.IsHeld(Pod.Queue, Situation, queue);
-        return _rivals[queue] = new(side, ownSide, ShareOf(ownSide, podCount: 1), level, isHeld);
+        var ownShare = new SideShare(ShareOf(ownSide, podCount: 0), ShareOf(ownSide, podCount: 1));
+        return _rivals[queue] = new(side, ownSide, ownShare, level, isHeld);
     }
 
     private double ShareOf(QueueNode side, int podCount)
@@ -250,6 +247,5 @@ public sealed class PreemptionRule
         return share / side.Settings.Weight;
     }
 
-    /// <param name="OwnShare">The weighted share of the pod's side with the pod.</param>
-    private sealed record Rival(QueueNode Side, QueueNode OwnSide, double OwnShare, int Level, bool IsHeld);
+    private sealed record Rival(QueueNode Side, QueueNode OwnSide, SideShare OwnShare, int Level, bool IsHeld);
 }

@@ -37,9 +37,13 @@ internal sealed class Shortfall
                     gap.Reserved = tree.LimitedAmountOf(held.Requests, resource);
                 }
 
-                gap.Free = limit - tree.LimitedRunningOf(node, resource) - gap.Reserved;
-                foreach (var requests in source.StrandedIn(node)) gap.Free -= tree.LimitedAmountOf(requests, resource);
-                if (gap.Request > 0 && gap.IsOpen) _limits.Add((node, gap));
+                gap.Unallocated = limit - tree.LimitedRunningOf(node, resource) - gap.Reserved;
+                foreach (var requests in source.StrandedIn(node))
+                {
+                    gap.Unallocated -= tree.LimitedAmountOf(requests, resource);
+                }
+
+                if (gap.Request > 0 && gap.IsLacking) _limits.Add((node, gap));
             }
         }
     }
@@ -47,11 +51,11 @@ internal sealed class Shortfall
     /// <summary>The highest queue whose limit the pod would exceed, or null.</summary>
     public QueueNode? Limited => _limits.Count == 0 ? null : _limits[^1].Queue;
 
-    public bool IsAny => IsOnNode || _limits.Exists(limit => limit.Gap.IsOpen);
+    public bool IsAny => IsOnNode || _limits.Exists(limit => limit.Gap.IsLacking);
 
     public bool IsOnNode => _row >= 0 && (LacksResources || !IsAdmitted);
 
-    public bool LacksResources => Array.Exists(_onNode, gap => gap.IsOpen) || LacksGpus;
+    public bool LacksResources => Array.Exists(_onNode, gap => gap.IsLacking) || LacksGpus;
 
     /// <summary>Whether the counted victims include the last pod that a required affinity selects.</summary>
     public bool BreaksAffinity => _row >= 0 && _rules.Any(IsBrokenAffinity);
@@ -69,7 +73,7 @@ internal sealed class Shortfall
         _wasAdmitted = isAdmitted;
         foreach (var gap in _onNode)
         {
-            gap.Free = _table.FreeOf(row, gap.Resource);
+            gap.Unallocated = _table.FreeOf(row, gap.Resource);
             gap.Reserved = 0;
         }
 
@@ -80,7 +84,7 @@ internal sealed class Shortfall
             foreach (var gap in _onNode)
             {
                 var amount = NodeTable.AmountOf(holder.Requests, gap.Resource);
-                if (holder.Kind == HolderKind.Terminating) gap.Free += amount;
+                if (holder.Kind == HolderKind.Terminating) gap.Unallocated += amount;
                 else gap.Reserved += amount;
             }
 
@@ -101,7 +105,7 @@ internal sealed class Shortfall
     {
         foreach (var gap in _onNode)
         {
-            if (gap.IsOpen && NodeTable.AmountOf(holder.Requests, gap.Resource) > 0) return true;
+            if (gap.IsLacking && NodeTable.AmountOf(holder.Requests, gap.Resource) > 0) return true;
         }
 
         if (holder.Kind == HolderKind.Reservation) return false;
@@ -112,7 +116,7 @@ internal sealed class Shortfall
 
     /// <summary>Returns whether a holder counts toward a limit that the pod would still exceed.</summary>
     public bool IsReducedUnderLimitBy(VictimCandidate holder) =>
-        _limits.Exists(limit => limit.Gap.IsOpen && AmountUnder(limit.Queue, limit.Gap, holder) > 0);
+        _limits.Exists(limit => limit.Gap.IsLacking && AmountUnder(limit.Queue, limit.Gap, holder) > 0);
 
     /// <summary>Returns whether one of the pod's inter-pod rules counts a holder.</summary>
     public bool IsSelected(VictimCandidate holder)
@@ -161,22 +165,42 @@ internal sealed class Shortfall
     }
 
     /// <summary>One resource on the node, or under one limit.</summary>
+    /// <remarks>
+    /// A node has 8 CPUs. Pods run on 6, and 5 are reserved for a gang, so -3 are unallocated and 2 are idle. A pod
+    /// that may not displace the reservation can use none of those: to start with 1 CPU, it needs a victim of 1 CPU. It
+    /// does not need victims for the 3 that the reservation itself lacks. A pod that displaces the reservation can use
+    /// the 2 idle CPUs, and needs victims only for the rest of its request.
+    /// </remarks>
     private sealed class Gap(int resource, long request)
     {
+        // The part of Reserved that the pod may take.
         private Int128 _displaced;
+
+        // What the other victims hold.
         private Int128 _freed;
 
         public int Resource => resource;
 
         public long Request => request;
 
-        /// <summary>What is free once terminating pods have exited. A reservation can make it negative.</summary>
-        public Int128 Free { get; set; }
+        /// <summary>
+        /// What neither pods nor the reservation hold once terminating pods have exited. Negative while the reservation
+        /// lacks some.
+        /// </summary>
+        public Int128 Unallocated { get; set; }
 
+        /// <summary>What the reservation requests, whether it has collected it or not.</summary>
         public Int128 Reserved { get; set; }
 
-        // No pod is preempted for what a reservation itself still lacks.
-        public bool IsOpen => Int128.Min(Free + Reserved, Int128.Max(0, Free + _displaced)) + _freed < request;
+        public bool IsLacking => Available + _freed < request;
+
+        // What no pod runs on. Negative only if running pods exceed the capacity, and victims must then cover that too.
+        private Int128 Idle => Unallocated + Reserved;
+
+        // What the remaining reservation leaves over. It is never negative, so no pod is preempted on its behalf.
+        private Int128 Unreserved => Int128.Max(0, Unallocated + _displaced);
+
+        private Int128 Available => Int128.Min(Idle, Unreserved);
 
         public void Count(HolderKind kind, long amount)
         {

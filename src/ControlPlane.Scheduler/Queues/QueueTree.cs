@@ -243,6 +243,9 @@ public sealed class QueueTree
 
     internal NodeTable Table => _table;
 
+    /// <summary>The resources that any queue has used, by slot.</summary>
+    internal IReadOnlyList<int> Resources => _resources;
+
     /// <summary>The totals of <see cref="CountNotRunning"/> by node.</summary>
     internal Dictionary<(string NodeName, int Resource), Int128> NotRunningOn { get; } = [];
 

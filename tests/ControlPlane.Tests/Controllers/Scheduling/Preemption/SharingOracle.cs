@@ -21,9 +21,6 @@ internal sealed record ModelPod(string Name, App App, ModelQueue Queue, int Prio
 
     public IEnumerable<int> Requested => SharingOracle.Resources.Where(resource => Requests[resource] > 0);
 
-    /// <summary>The resources in which shares are compared for this pod.</summary>
-    public IEnumerable<int> Counted => Requested.Union([0, 1]);
-
     public bool IsCritical => App is { Namespace: "kube-system", PriorityClass: "system-node-critical" };
 
     public bool IsRevocable { get; init; }
@@ -92,7 +89,7 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
         var weights = siblings.Append(pod).Append(victim).Select(other => SideOf(other, parent)).Distinct()
             .Sum(one => one.Weight);
         var own = left.Where(other => other.Queue.Tier == pod.Queue.Tier && IsOn(side, parent, other));
-        return pod.Requested.Any(resource =>
+        return pod.Requested.Intersect(victim.Requested).Any(resource =>
         {
             var free = nodes.Where(node => node.IsOpen).Sum(node =>
                 node.Capacity[resource] - Sum(before.Where(other => other.Node == node.Name), resource));
@@ -116,11 +113,13 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
         if (FillsOf(victim, pod.Queue, rest).Any(fill => fill < 1 - Rounding)) return false;
         if (pod.Queue.Tier != victim.Queue.Tier) return pod.Queue.Tier < victim.Queue.Tier;
         var parent = pod.Queue.Path.FirstOrDefault(queue => queue.Contains(victim.Queue));
-        return ShareOf(SideOf(victim, parent), rest) >= ShareOf(SideOf(pod, parent), [.. before, pod]) - Rounding
-            && IsAboveEqualPart(pod, victim, before, left);
+        var kept = ShareOf(SideOf(victim, parent), rest);
+        return kept >= ShareOf(SideOf(pod, parent), [.. before, pod]) - Rounding
+            && kept > ShareOf(SideOf(pod, parent), before) + Rounding && IsAboveEqualPart(pod, victim, before, left);
 
-        double ShareOf((string Name, int Weight) side, List<ModelPod> running) => pod.Counted.Max(resource =>
-            Sum(running.Where(other => IsOn(side, parent, other)), resource) / TotalOf(resource)) / side.Weight;
+        double ShareOf((string Name, int Weight) side, List<ModelPod> running) =>
+            Resources.Where(resource => TotalOf(resource) > 0).Max(resource =>
+                Sum(running.Where(other => IsOn(side, parent, other)), resource) / TotalOf(resource)) / side.Weight;
     }
 
     // How full each guarantee is that applies to the pod and does not contain the other queue.
