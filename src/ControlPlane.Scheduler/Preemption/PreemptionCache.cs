@@ -26,7 +26,7 @@ public sealed class PreemptionCache
 /// <summary>The cost of preempting on one node.</summary>
 /// <param name="Version">The row's version at the time, or 0 if it has not been evaluated.</param>
 /// <param name="Rank">Lower is cheaper.</param>
-/// <param name="Age">The age of the oldest victim.</param>
+/// <param name="Age">The age of the oldest victim, or the highest value on a node with a reservation.</param>
 internal readonly record struct RowCost(int Version, Int128 Rank, long Age)
 {
     public static Int128 Infeasible => Int128.MaxValue;

@@ -49,8 +49,8 @@ public sealed class VictimSearch
 
     /// <summary>Searches all nodes that satisfy the pod's constraints.</summary>
     /// <returns>
-    /// The cheapest node by <see cref="VictimCosts.RankOf"/>. Ties go to the pod's preferences, then to the youngest
-    /// victims, then to the lowest row. Null if preemption cannot help.
+    /// The cheapest node by <see cref="VictimCosts.RankOf"/>. Ties go to the pod's preferences, then to nodes without
+    /// a reservation, then to the youngest victims, then to the lowest row. Null if preemption cannot help.
     /// </returns>
     public PreemptionCandidate? Find(PreemptionCache cache)
     {
@@ -155,7 +155,10 @@ public sealed class VictimSearch
         _shortfall.Leave();
         if (victims is null) Note(obstacle);
         var rank = victims is null ? RowCost.Infeasible : _costs.RankOf(victims, protectedCount);
-        cost = new(_table.VersionOf(row), rank, victims?.Max(victim => (long?)victim.Age) ?? 0);
+        var age = victims?.Max(victim => (long?)victim.Age) ?? 0;
+        // A new pod on a reserved node makes the reservation wait for that pod too.
+        if (_holders.Exists(holder => holder.Kind == HolderKind.Reservation)) age = long.MaxValue;
+        cost = new(_table.VersionOf(row), rank, age);
         return victims;
     }
 

@@ -48,7 +48,13 @@ public sealed class QueueNode
     /// <summary>The part of <see cref="Used"/> that is terminating or only reserved.</summary>
     internal Int128[] NotRunning { get; set; } = [];
 
-    /// <summary>The requests of the queue's next pod. Default if no pod is pending or none can start.</summary>
+    /// <summary>Its <see cref="PastUsage"/>, indexed by slot.</summary>
+    internal double[] Past { get; set; } = [];
+
+    /// <summary>While it <see cref="IsOpen"/>, the leaf whose pod starts if its parent chooses it.</summary>
+    internal Contender Contender { get; set; }
+
+    /// <summary>The requests of the queue's next pod or gang. Default if none is pending or none can start.</summary>
     internal ImmutableArray<ResourceAmount> Next { get; set; }
 
     /// <summary>The index of its pending pods in the current round.</summary>

@@ -5,7 +5,7 @@ namespace ControlPlane.Scheduler.Queues;
 
 /// <summary>
 /// Decides which queue to serve next, by weighted hierarchical Dominant Resource Fairness with guarantees, limits and
-/// tiers. Not thread-safe.
+/// tiers. Siblings that DRF cannot tell apart take turns by <see cref="TurnOrder"/>. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>See Ghodsi et al., NSDI 2011 (DRF) and Bhattacharya et al., SoCC 2013 (H-DRF). A queue's usage, as its parent
@@ -42,6 +42,8 @@ public sealed class QueueTree
     public QueueTree(NodeTable table, IEnumerable<QueueSettings> queues)
     {
         _table = table;
+        Past = new(this);
+        Turns = new(this);
         var nodes = new Dictionary<string, QueueNode>(StringComparer.Ordinal);
         foreach (var settings in queues) nodes.Add(settings.Name, new(settings));
         foreach (var node in nodes.Values) node.Parent = nodes.GetValueOrDefault(node.Settings.ParentName ?? "");
@@ -56,6 +58,13 @@ public sealed class QueueTree
 
     /// <summary>All queues except the root.</summary>
     public IReadOnlyCollection<QueueNode> All { get; }
+
+    public PastUsage Past { get; }
+
+    public TurnOrder Turns { get; }
+
+    /// <summary>The resources that any queue has used, by slot.</summary>
+    public IReadOnlyList<int> Resources => _resources;
 
     /// <summary>Returns the leaf for a queue's own pods, or null if the queue does not exist.</summary>
     public QueueNode? Find(string name) => _leaves.GetValueOrDefault(name);
@@ -99,9 +108,7 @@ public sealed class QueueTree
             Recompute();
         }
 
-        var node = _root;
-        while (node.Children.Count > 0) node = LeastServed(node);
-        return node;
+        return _root.Contender.Leaf;
     }
 
     /// <summary>Returns whether the queue or an ancestor has a limit.</summary>
@@ -177,8 +184,7 @@ public sealed class QueueTree
             var onNode = NotRunningOn.GetValueOrDefault((nodeName, resource)) + Math.BigMul(sign, amount);
             if (onNode == 0) NotRunningOn.Remove((nodeName, resource));
             else NotRunningOn[(nodeName, resource)] = onNode;
-            var slot = SlotOf(resource);
-            if (slot < 0) slot = AddSlot(resource);
+            var slot = EnsureSlot(resource);
             for (var node = queue; node is not null; node = node.Parent)
             {
                 if (node.NotRunning.Length <= slot) node.NotRunning = Longer(node.NotRunning, slot);
@@ -243,8 +249,8 @@ public sealed class QueueTree
 
     internal NodeTable Table => _table;
 
-    /// <summary>The resources that any queue has used, by slot.</summary>
-    internal IReadOnlyList<int> Resources => _resources;
+    /// <summary>All nodes including the root, children before their parents.</summary>
+    internal List<QueueNode> Nodes => _nodes;
 
     /// <summary>The totals of <see cref="CountNotRunning"/> by node.</summary>
     internal Dictionary<(string NodeName, int Resource), Int128> NotRunningOn { get; } = [];
@@ -302,14 +308,16 @@ public sealed class QueueTree
         _changed = queue;
     }
 
-    private static T[] Longer<T>(T[] array, int index)
+    internal static T[] Longer<T>(T[] array, int index)
     {
         Array.Resize(ref array, Math.Max(4, (index + 1) * 2));
         return array;
     }
 
     // Returns -1 if no queue has used the resource yet.
-    private int SlotOf(int resource) => resource < _slotOf.Length ? _slotOf[resource] - 1 : -1;
+    internal int SlotOf(int resource) => resource < _slotOf.Length ? _slotOf[resource] - 1 : -1;
+
+    internal int EnsureSlot(int resource) => SlotOf(resource) is var slot and >= 0 ? slot : AddSlot(resource);
 
     private int AddSlot(int resource)
     {
@@ -357,6 +365,19 @@ public sealed class QueueTree
         }
 
         node.Level = LevelOf(node);
+        if (node.IsOpen) node.Contender = Turns.ContenderOf(node, NextUnder(node));
+    }
+
+    private QueueNode NextUnder(QueueNode node)
+    {
+        if (node.Children.Count == 0) return node;
+        var mark = Turns.Mark;
+        foreach (var child in node.Children)
+        {
+            if (child.IsOpen) Turns.Add(child.Contender);
+        }
+
+        return Turns.Choose(mark);
     }
 
     private void SumChildren(QueueNode node)
@@ -396,19 +417,8 @@ public sealed class QueueTree
         return (level == 0 && !node.IsOpen ? whole : level) / node.Settings.Weight;
     }
 
-    private static QueueNode LeastServed(QueueNode parent)
-    {
-        QueueNode? least = null;
-        foreach (var child in parent.Children)
-        {
-            if (child.IsOpen && (least is null || child.LevelKey < least.LevelKey)) least = child;
-        }
-
-        return least!;
-    }
-
     /// <summary>
-    /// Finds the queue furthest below its guarantee, and returns its least served leaf that can use the missing
+    /// Finds the queue furthest below its guarantee, and returns the next of its leaves that can use the missing
     /// resources.
     /// </summary>
     private QueueNode? NextBelowGuarantee()
@@ -424,24 +434,27 @@ public sealed class QueueTree
             }
         }
 
-        if (underserved is null) return null;
-        var floor = underserved;
-        while (underserved.Children.Count > 0)
-        {
-            QueueNode? next = null;
-            foreach (var child in underserved.Children)
-            {
-                if (FillOf(floor, child) < 1 && (next is null || IsBefore(child, next))) next = child;
-            }
-
-            underserved = next!;
-        }
-
-        return underserved;
+        return underserved is null ? null : NextWithinGuarantee(underserved, underserved);
     }
 
-    private static bool IsBefore(QueueNode left, QueueNode right) =>
-        left.Tier != right.Tier ? left.Tier < right.Tier : left.LevelKey < right.LevelKey;
+    private QueueNode NextWithinGuarantee(QueueNode guaranteed, QueueNode node)
+    {
+        if (node.Children.Count == 0) return node;
+        var tier = QueueTier.Preemptible;
+        foreach (var child in node.Children)
+        {
+            if (child.Tier < tier && FillOf(guaranteed, child) < 1) tier = child.Tier;
+        }
+
+        var mark = Turns.Mark;
+        foreach (var child in node.Children)
+        {
+            if (child.Tier != tier || FillOf(guaranteed, child) >= 1) continue;
+            Turns.Add(Turns.ContenderOf(child, NextWithinGuarantee(guaranteed, child)));
+        }
+
+        return Turns.Choose(mark);
+    }
 
     /// <summary>
     /// Returns how full a guarantee is for the resources that a descendant's next pod requests, minimized over

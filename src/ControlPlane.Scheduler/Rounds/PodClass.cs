@@ -50,6 +50,14 @@ public sealed class PodClass
 
     public bool IsRevocable => Regular is not null;
 
+    /// <summary>Adds up the requests of pods.</summary>
+    public static ImmutableArray<ResourceAmount> TotalOf(IEnumerable<PodClass> pods) =>
+    [
+        .. pods.SelectMany(pod => pod.Requests)
+            .AggregateBy(request => request.Resource, Int128.Zero, (sum, request) => sum + request.Amount)
+            .Select(total => new ResourceAmount(total.Key, long.CreateSaturating(total.Value))),
+    ];
+
     /// <summary>Returns the class of the same pods on revocable capacity. They spread, to keep headroom.</summary>
     public PodClass AsRevocable(NodeTable table) => IsRevocable ? this
         : _revocable ??= new(table.RevocableOf(Requests), Constraints, isSpreading: true)

@@ -26,7 +26,15 @@ public sealed record QueueBacklog(QueueNode Queue, ImmutableArray<PodClass> Pods
     /// <summary>The index of the next pod to schedule.</summary>
     internal int Position { get; set; }
 
+    /// <summary>The last class that was found to fit in this round, or null.</summary>
+    internal PodClass? Fitting { get; set; }
+
     internal bool HasNext => Position < Pods.Length;
+
+    /// <summary>Returns the requests of the next pod, or the total of its gang.</summary>
+    internal ImmutableArray<ResourceAmount> NextRequests() =>
+        Gangs.Count > 0 && Gangs.TryGetValue(Position, out var gang)
+            ? PodClass.TotalOf(Pods.Slice(Position, gang.PodCount)) : Pods[Position].Requests;
 
     /// <summary>Advances past the next pod, or past its whole gang.</summary>
     internal void Advance() => Position += Gangs.Count == 0 ? 1 : Gangs.GetValueOrDefault(Position)?.PodCount ?? 1;
@@ -35,6 +43,7 @@ public sealed record QueueBacklog(QueueNode Queue, ImmutableArray<PodClass> Pods
     {
         Queue.LineIndex = index;
         Position = 0;
+        Fitting = null;
         Placed.Clear();
         RejectedGangs.Clear();
     }

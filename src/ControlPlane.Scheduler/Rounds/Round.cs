@@ -29,12 +29,11 @@ public static class Round
         }
 
         tree.StartRound();
-        var openCount = 0;
+        var openCount = backlogs.Count;
         for (var index = 0; index < backlogs.Count; index++)
         {
             backlogs[index].Reset(index);
             PublishNext(backlogs[index]);
-            if (backlogs[index].HasNext) openCount++;
         }
 
         while (placementsMax > 0 && tree.Next() is { } queue)
@@ -42,7 +41,7 @@ public static class Round
             var backlog = backlogs[queue.LineIndex];
             if (backlog.Gangs.Count > 0 && backlog.Gangs.TryGetValue(backlog.Position, out var gang))
             {
-                if (PlaceGang(table, tree, backlog, gang, packing)) placementsMax -= gang.PodCount;
+                if (PlaceGang(table, tree, backlog, gang, packing, isTrial: false)) placementsMax -= gang.PodCount;
                 else backlog.RejectedGangs.Add(backlog.Position);
                 chooser = new(table, packing);
                 Advance(backlog);
@@ -73,26 +72,49 @@ public static class Round
         {
             backlog.Advance();
             PublishNext(backlog);
-            if (!backlog.HasNext) openCount--;
         }
 
         void PublishNext(QueueBacklog backlog)
         {
-            while (backlog.HasNext && !CanStart(backlog, backlog.Pods[backlog.Position])) backlog.Advance();
-            tree.SetNext(backlog.Queue, backlog.HasNext ? backlog.Pods[backlog.Position].Requests : default);
+            // A turn is decided for a queue's next pod, so one that does not fit would hide those behind it.
+            var mustFit = openCount > 1 && tree.Past.IsKnown;
+            while (backlog.HasNext && !CanStart(table, tree, backlog, mustFit, packing)) backlog.Advance();
+            tree.SetNext(backlog.Queue, backlog.HasNext ? backlog.NextRequests() : default);
+            if (!backlog.HasNext) openCount--;
+        }
+    }
+
+    /// <summary>Returns false if a queue's next pod or gang certainly cannot start in this round.</summary>
+    /// <param name="mustFit">Whether to search the nodes, rather than rely on what is known.</param>
+    private static bool CanStart(
+        NodeTable table, QueueTree tree, QueueBacklog backlog, bool mustFit, NodePacking? packing)
+    {
+        var wanted = backlog.Pods[backlog.Position];
+        if (wanted.IsKnownUnschedulable(table)) return false;
+        if (tree.FindExceededLimit(backlog.Queue, wanted.Requests) is not null) return false;
+        if (!mustFit) return true;
+        if (backlog.Gangs.Count > 0 && backlog.Gangs.TryGetValue(backlog.Position, out var gang))
+        {
+            if (PlaceGang(table, tree, backlog, gang, packing, isTrial: true)) return true;
+            backlog.RejectedGangs.Add(backlog.Position);
+            return false;
         }
 
-        bool CanStart(QueueBacklog backlog, PodClass wanted) =>
-            !wanted.IsKnownUnschedulable(table) && tree.FindExceededLimit(backlog.Queue, wanted.Requests) is null;
+        if (wanted != backlog.Fitting && !new RowChooser(table, packing).HasRowFor(wanted)) return false;
+        backlog.Fitting = wanted;
+        return true;
     }
 
     /// <summary>Places a queue's next gang, either entirely or not at all.</summary>
+    /// <param name="isTrial">Whether to undo the placement even if it succeeds.</param>
     private static bool PlaceGang(
-        NodeTable table, QueueTree tree, QueueBacklog backlog, GangShape gang, NodePacking? packing)
+        NodeTable table, QueueTree tree, QueueBacklog backlog, GangShape gang, NodePacking? packing, bool isTrial)
     {
         var chooser = new RowChooser(table, packing);
         var before = table.AvailabilityVersion;
+        var placedCount = backlog.Placed.Count;
         var isPlaced = gang.TryPlace(TryPlacePod, UndoLast);
+        while (isTrial && backlog.Placed.Count > placedCount) UndoLast();
         // No capacity was freed overall, so unschedulable pods need not be retried.
         table.AvailabilityVersion = before;
         return isPlaced;

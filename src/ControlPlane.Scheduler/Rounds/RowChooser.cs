@@ -48,6 +48,15 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         return row;
     }
 
+    /// <summary>Returns whether such a pod fits now, without placing it.</summary>
+    public bool HasRowFor(PodClass wanted)
+    {
+        var row = Choose(wanted);
+        _chosenGpus = default;
+        if (row == BestFit.None) wanted.MarkUnschedulable(table);
+        return row != BestFit.None;
+    }
+
     private int Choose(PodClass wanted)
     {
         var admitted = wanted.AdmittedIn(table);

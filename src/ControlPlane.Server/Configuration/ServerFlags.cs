@@ -164,6 +164,10 @@ internal static class ServerFlags
         "The range of cluster IPs (default 10.96.0.0/12), the same on all servers. For a new cluster only; a "
             + "ServiceCIDR adds a range later.");
 
+    public static readonly Setting<TimeSpan> UsageHalfLife = Table.Duration(
+        "usage-half-life", "Time after which a queue's past usage counts half when queues take turns.", min: "1m",
+        byDefault: "24h");
+
     // At the minimum, agents renew once a second.
     public static readonly Setting<TimeSpan> NodeGrace = Table.Duration(
         "node-monitor-grace-period",

@@ -55,7 +55,9 @@ internal sealed class ServerHost : IAsyncDisposable
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
             path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
-        List<Func<ControllerContext, IController>> others = [context => new SchedulingLoop(context), NewPluginHost];
+        SchedulingLoop NewScheduler(ControllerContext context) =>
+            new(context) { UsageHalfLife = settings.Get(ServerFlags.UsageHalfLife) };
+        List<Func<ControllerContext, IController>> others = [NewScheduler, NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         var surveys = new SurveyMonitor(stop => OwnSurvey.ReadAsync(Url, identity, stop), TimeProvider.System);
         _access = new ServerAccess(api, opened.Store, identity, surveys);

@@ -85,6 +85,25 @@ internal sealed record QueueStatus
     /// <summary>The requests of pods that are pending only because the queue has reached its limit.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? HeldBack { get; init; }
+
+    /// <summary>The decayed usage by which sibling queues take turns.</summary>
+    [Field(Since = 6)]
+    public QueuePastUsage? PastUsage { get; init; }
+}
+
+/// <summary>A queue's usage as an average in which earlier times count less.</summary>
+internal sealed record QueuePastUsage
+{
+    /// <summary>When it was measured. It is updated only together with the rest of the status.</summary>
+    public DateTimeOffset? Time { get; init; }
+
+    /// <summary>
+    /// The average of each resource, as a decimal number. That of an idle queue is raised to nearly its siblings'.
+    /// </summary>
+    public IReadOnlyDictionary<string, string>? Average { get; init; }
+
+    /// <summary>For a queue with children, the average of its own pods.</summary>
+    public IReadOnlyDictionary<string, string>? Own { get; init; }
 }
 
 [JsonSerializable(typeof(Queue))]

@@ -65,6 +65,9 @@ internal static class PodDemand
         return areBytes ? Quantity.FromBytes(bounded) : Quantity.FromValue(bounded);
     }
 
+    /// <summary>Returns the amount that the quantity <c>1</c> stands for.</summary>
+    public static int AmountOfOne(string name) => IsInMilli(name) ? 1000 : 1;
+
     // Null for all addresses, which is also how an agent forwards a port whose hostIP is not an address.
     private static IPAddress? AddressOf(ContainerPort port) => ApiAddresses.HostIP(port.HostIP) is { } address
         && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any) ? address : null;

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Gangs;
 using ControlPlane.Scheduler.Queues;
@@ -26,24 +25,30 @@ internal sealed class CapacityReservation(TimeProvider time)
     private long _reservedSince;
     private long _sequence;
 
+    // The sequence number of the last reservation that ended without expiring. Earlier ones no longer cost a place.
+    private long _forgivenSequence;
+    private bool _isHeld;
+
     /// <summary>Starts, hands over or ends the reservation.</summary>
     /// <returns>Whether anything changed.</returns>
     public bool Update(ClusterState state)
     {
         var holder = state.Reserving.FirstOrDefault();
+        if (holder is null && _isHeld) _forgivenSequence = _sequence;
+        _isHeld = holder is not null;
         if (holder is not null && time.GetElapsedTime(_reservedSince) >= ReservationTimeout)
         {
+            _isHeld = false;
             LiftedNominations.Of(state, state.Reserving);
             return true;
         }
 
         if (!state.SearchVersion.Equals(_failedAt)) _failed.Clear();
         _failedAt = state.SearchVersion;
-        var candidates = state.Gangs.All.Where(gang => gang.IsReady).Select(gang => gang.First!)
-            .Concat(OvertakenPods(state))
-            .Where(pod => pod.Queue.Node is not null && (holder is null || TakesOver(state, pod, holder)))
-            .OrderBy(LastReservationOf).ThenBy(pod => pod.Queue.Node!.Tier).ThenBy(pod => pod, ScheduledPod.QueueOrder);
-        foreach (var pod in candidates.ToList())
+        var line = new ReservationLine(state);
+        var candidates = line.Candidates().Where(pod => !_failed.Contains(SearchLog.KeyOf(pod))
+            && (holder is null || TakesOver(state, pod, holder)));
+        foreach (var pod in line.InOrder(candidates, PlaceOf))
         {
             if (!_failed.Add(SearchLog.KeyOf(pod))) continue;
             var lifted = LiftedNominations.Of(state, state.Reserving);
@@ -53,6 +58,7 @@ internal sealed class CapacityReservation(TimeProvider time)
                 continue;
             }
 
+            _isHeld = true;
             _reservedSince = time.GetTimestamp();
             pod.LastReservation = ++_sequence;
             pod.Gang?.StartsWith?.LastReservation = _sequence;
@@ -61,6 +67,9 @@ internal sealed class CapacityReservation(TimeProvider time)
 
         return false;
     }
+
+    // A pod whose reservation has expired goes behind the others, until one of them has started.
+    private long PlaceOf(ScheduledPod pod) => Math.Max(_forgivenSequence, LastReservationOf(pod));
 
     private static long LastReservationOf(ScheduledPod pod) =>
         pod.Gang?.StartsWith?.LastReservation ?? pod.LastReservation;
@@ -78,41 +87,6 @@ internal sealed class CapacityReservation(TimeProvider time)
             && tree.FindGuarantee(own, PreemptionPass.RequestsOf(PodsOf(state, pod)?.Pods ?? []))?.Contains(other)
                 == false);
     }
-
-    /// <summary>
-    /// Returns the single pods that were due before another queue's pod, which then took capacity that they need.
-    /// </summary>
-    private static IEnumerable<ScheduledPod> OvertakenPods(ClusterState state)
-    {
-        var served = state.Queues.All.Where(queue => queue is { Node: not null, LastPlacement: not null }).ToList();
-        // A reserving pod could not start on revocable capacity.
-        foreach (var queue in state.Queues.All.Except(state.Revocable.Queues).ToList())
-        {
-            if (queue.Waiting.Count == 0 || queue.Node is not { } node) continue;
-            var since = queue.LastPlacement?.Sequence ?? 0;
-            var later = served.Where(other => other.LastPlacement?.Sequence > since && IsDueBefore(state, node, other))
-                .Select(other => other.LastPlacement!.Value).ToList();
-            if (later.Count == 0) continue;
-            var overtaken = queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).DistinctBy(pod => pod.Class)
-                .Where(pod => later.Exists(placement => HasOvertaken(state, placement, pod)));
-            foreach (var pod in overtaken) yield return pod;
-        }
-    }
-
-    private static bool IsDueBefore(ClusterState state, QueueNode queue, PodQueue other)
-    {
-        if (queue.Tier != other.Node!.Tier) return queue.Tier < other.Node.Tier;
-        var (ownSide, otherSide) = queue.SidesWith(other.Node);
-        return QueueStatuses.ShareOf(state, ownSide) / ownSide.Settings.Weight
-            < QueueStatuses.ShareOf(state, otherSide) / otherSide.Settings.Weight;
-    }
-
-    private static bool HasOvertaken(ClusterState state, PodPlacement placement, ScheduledPod pod) =>
-        placement.Sequence > state.Searches.Of(pod)?.WaitingSince && pod.Class.IsAdmittedBy(state.Nodes, placement.Row)
-        && state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is null
-        && pod.Class.Requests.Any(request => request.Resource != NodeTable.PodsResource
-            && NodeTable.AmountOf(placement.Class.Requests, request.Resource) is var taken and > 0
-            && taken < request.Amount);
 
     private static (List<ScheduledPod> Pods, GangShape Shape)? PodsOf(ClusterState state, ScheduledPod first)
     {

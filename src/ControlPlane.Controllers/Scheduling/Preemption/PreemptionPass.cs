@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.Preemption;
 
@@ -40,11 +41,7 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
 
     /// <summary>Adds up the requests of pods.</summary>
     public static ImmutableArray<ResourceAmount> RequestsOf(IEnumerable<ScheduledPod> pods) =>
-    [
-        .. pods.SelectMany(pod => pod.Class.Requests)
-            .AggregateBy(request => request.Resource, Int128.Zero, (sum, request) => sum + request.Amount)
-            .Select(total => new ResourceAmount(total.Key, long.CreateSaturating(total.Value))),
-    ];
+        PodClass.TotalOf(pods.Select(pod => pod.Class));
 
     /// <summary>Grants another share of work, so that pods cannot use up that of frameworks.</summary>
     public void ResetWork() => _work = 0;

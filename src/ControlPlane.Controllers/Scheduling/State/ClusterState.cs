@@ -60,6 +60,8 @@ internal sealed class ClusterState
         Offers = new(Nodes, Queues, Frameworks);
         Nominations = new(this);
         Revocable = new(this);
+        Usage = new(this);
+        StoredUsage = new(this);
         _packing = new(Nodes);
         _placer = new(this, _packing);
         _notRunning = new(Queues);
@@ -108,6 +110,10 @@ internal sealed class ClusterState
 
     public RevocablePool Revocable { get; }
 
+    public UsageMeter Usage { get; }
+
+    public StoredUsage StoredUsage { get; }
+
     public TaskNominations Nominations { get; }
 
     /// <summary>The frameworks whose unmet demand counts in their queues.</summary>
@@ -139,7 +145,7 @@ internal sealed class ClusterState
         var kind = change.Latest.Resource.Kind;
         if (kind == Node.Resource.Kind) ApplyNode(change);
         else if (kind == Pod.Resource.Kind) ApplyPod(change);
-        else if (kind == Queue.Resource.Kind) Queues.Apply(change);
+        else if (kind == Queue.Resource.Kind) ApplyQueue(change);
         else if (kind == Framework.Resource.Kind) Frameworks.Apply(change);
         else if (kind == Offer.Resource.Kind) Offers.Apply(change);
         else if (kind == PodDisruptionBudget.Resource.Kind) Budgets.Apply(change);
@@ -165,6 +171,7 @@ internal sealed class ClusterState
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
         _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
         MarksReclaimed = ClusterFeature.JobReclaim.IsEnabledIn(view);
+        StoredUsage.IsEnabled = ClusterFeature.VersionLevel6.IsEnabledIn(view);
         Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
         if (Reclaims != reclaimed) _version++;
     }
@@ -200,7 +207,9 @@ internal sealed class ClusterState
     /// <summary>Records the node on which a round has allocated a pod's resources.</summary>
     public void Assume(ScheduledPod pod, int row)
     {
-        pod.Queue.LastPlacement = new(++PlacementCount, pod.Class, row);
+        PlacementCount++;
+        // A borrower takes nothing that a pod could reserve.
+        if (!pod.Class.IsRevocable) pod.Queue.LastPlacement = new(PlacementCount, pod, row);
         Move(pod, SchedulingPhase.Assumed, Nodes.AttributesOf(row)!.Name, isAllocated: true);
     }
 
@@ -288,6 +297,12 @@ internal sealed class ClusterState
     {
         var regular = _classes.Of(pod, Gangs.Of(pod));
         return Reclaiming.IsRevocable(pod) ? regular.AsRevocable(Nodes) : regular;
+    }
+
+    private void ApplyQueue(CacheChange change)
+    {
+        Queues.Apply(change);
+        StoredUsage.Observe(change.Latest);
     }
 
     private void ApplyGroup(CacheChange change)

@@ -33,7 +33,7 @@ internal sealed class PodQueue(string name, QueueNode? node)
     /// </summary>
     public int LowestPriority => _assigned.Max?.Priority ?? int.MaxValue;
 
-    /// <summary>The last of its pods that a round has placed, or null.</summary>
+    /// <summary>The last of its pods that a round has placed on regular capacity, or null.</summary>
     public PodPlacement? LastPlacement { get; set; }
 
     /// <summary>The number of pending pods in each class.</summary>
@@ -87,4 +87,4 @@ internal sealed class PodQueue(string name, QueueNode? node)
 }
 
 /// <param name="Sequence">The <see cref="ClusterState.PlacementCount"/> after it.</param>
-internal readonly record struct PodPlacement(long Sequence, PodClass Class, int Row);
+internal readonly record struct PodPlacement(long Sequence, ScheduledPod Pod, int Row);

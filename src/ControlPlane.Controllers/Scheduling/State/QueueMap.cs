@@ -99,6 +99,7 @@ internal sealed class QueueMap
     {
         if (!_isStale) return;
         _isStale = false;
+        var past = Tree.Past;
         Tree = NewTree();
         _queues.Clear();
         _missing.Clear();
@@ -114,6 +115,8 @@ internal sealed class QueueMap
             pod.Queue.AddAssigned(pod);
             if (pod.Queue.Node is { } node) Tree.Allocate(node, pod.Class.Requests);
         }
+
+        Tree.Past.CopyFrom(past);
     }
 
     private QueueTree NewTree()

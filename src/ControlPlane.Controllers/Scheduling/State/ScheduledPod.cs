@@ -92,6 +92,9 @@ internal sealed class ScheduledPod
     /// <summary>Whether its resources will be freed without further action.</summary>
     public bool IsTerminating => IsVictim || _isBeingDeleted;
 
+    /// <summary>Whether it never finishes by itself.</summary>
+    public bool IsService { get; private set; }
+
     /// <summary>If it is ready, the UID of its controller, unless that is a Job. Otherwise null.</summary>
     public string? ReadyAppUid { get; private set; }
 
@@ -189,6 +192,7 @@ internal sealed class ScheduledPod
         // Copied, because a victim search reads these of every pod, and the view costs several cache misses.
         var view = pod.As<Pod>();
         _isBeingDeleted = view.Metadata.IsBeingDeleted;
+        IsService = view.Spec.RestartPolicy == "Always";
         ReadyAppUid = view.Metadata.ControllerRef is { Kind: not "Job" } owner && view.IsReady ? owner.Uid : null;
     }
 

@@ -82,6 +82,9 @@ internal sealed class SearchLog
     /// <summary>Returns the record for a pending or reserving pod, or null.</summary>
     public SearchRecord? Of(ScheduledPod pod) => pod.Queue.Node is null ? null : _records.GetValueOrDefault(KeyOf(pod));
 
+    /// <summary>Returns whether other pods are in a pending pod's way, so that it can start as they finish.</summary>
+    public bool WaitsForCapacity(ScheduledPod pod) => Of(pod)?.Obstacle > Obstacle.None;
+
     /// <summary>Returns whether it is not known yet if a pending pod can preempt.</summary>
     public bool AwaitsSearch(ScheduledPod pod) => pod is { NodeName: null, Queue.Node: not null }
         && pod.Gang?.StartsWith?.IsReady != false && Of(pod)?.Obstacle is null;

@@ -23,6 +23,9 @@ internal sealed class DerivedStatusWriter(
     // One background writer at a time, so that a thousand queues do not delay scheduling.
     private Task<bool> _writing = Task.FromResult(true);
 
+    /// <summary>A field that changes all the time, and is updated only together with others. Null if none.</summary>
+    public string? PassiveField { get; init; }
+
     /// <summary>Starts writing the changed statuses, unless the last write was too recent.</summary>
     public void Write(ClusterState state, CancellationToken cancellationToken)
     {
@@ -37,6 +40,17 @@ internal sealed class DerivedStatusWriter(
     /// <summary>Completes when no write is in progress.</summary>
     public Task WhenIdle() => _writing;
 
+    // Modifies the stored status.
+    private bool IsCurrent(JsonNode? stored, JsonObject status)
+    {
+        if (PassiveField is { } name && stored?[name] is not null && status[name] is { } value)
+        {
+            stored[name] = value.DeepClone();
+        }
+
+        return JsonNode.DeepEquals(status, stored);
+    }
+
     /// <returns>Whether every status was written.</returns>
     private async Task<bool> WriteAsync(Dictionary<string, JsonObject> statuses, CancellationToken cancellationToken)
     {
@@ -45,7 +59,7 @@ internal sealed class DerivedStatusWriter(
         {
             if (!statuses.TryGetValue($"{new ObjectName(item.Namespace, item.Name)}", out var status)) continue;
             var document = item.ToDocument();
-            if (JsonNode.DeepEquals(status, document["status"])) continue;
+            if (IsCurrent(document["status"], status)) continue;
             document["status"] = status;
             try
             {

@@ -11,6 +11,7 @@ internal sealed class ObstacleMessages(ClusterState state)
 {
     // By queue, the ReplicaSets that run pods, by namespace and Deployment.
     private readonly Dictionary<PodQueue, ILookup<(string?, string), string>> _replicaSets = [];
+    private readonly TurnMessages _turns = new(state);
 
     /// <summary>Returns null if preemption could not help the pod, or it has not been tried.</summary>
     public PendingReason? Of(ScheduledPod pod)
@@ -44,7 +45,8 @@ internal sealed class ObstacleMessages(ClusterState state)
         }
 
         var rollout = IsRollingOut(pod) ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
-        return new($"Nothing is preempted: {cause}.", $"{cure}.{rollout}");
+        var turn = obstacle == Obstacle.Share ? $" {_turns.Of(pod.Queue)}" : "";
+        return new($"Nothing is preempted: {cause}.{turn}", $"{cure}.{rollout}");
     }
 
     /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>

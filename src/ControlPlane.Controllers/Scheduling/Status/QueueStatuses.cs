@@ -68,6 +68,7 @@ internal static class QueueStatuses
                 ["entitlement"] = Percent(tree.DominantShareOf(entitled.GetValueOrDefault(node, []))),
             };
             if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
+            if (state.StoredUsage.Of(node) is { } past) status[StoredUsage.Field] = past;
             return status;
         }
     }

@@ -66,7 +66,9 @@ internal sealed class OfferCluster : IAsyncDisposable
 
     public void Advance(TimeSpan span) => _clock.Advance(span);
 
-    public void SetReclaim(bool isEnabled)
+    public void SetReclaim(bool isEnabled) => SetFeature("reclaim", isEnabled);
+
+    public void SetFeature(string name, bool isEnabled)
     {
         var key = ClusterFeature.Key;
         if (Api.Find(key) is null)
@@ -75,7 +77,7 @@ internal sealed class OfferCluster : IAsyncDisposable
             Api.Create(key.Resource, Given.Parse($"{{'metadata':{{'name':'{key.Name}','namespace':'kube-system'}}}}"));
         }
 
-        Api.Patch(key, Given.Parse($"{{'data':{{'reclaim':'{(isEnabled ? "true" : "false")}'}}}}"));
+        Api.Patch(key, Given.Parse($"{{'data':{{'{name}':'{(isEnabled ? "true" : "false")}'}}}}"));
     }
 
     /// <summary>Reports revocable CPUs, as the node's agent would.</summary>

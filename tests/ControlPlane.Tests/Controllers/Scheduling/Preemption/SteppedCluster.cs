@@ -15,6 +15,7 @@ using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -72,6 +73,7 @@ internal sealed class SteppedCluster : IDisposable
     private readonly Dictionary<ResourceKey, ResourceObject> _delivered = [];
     private readonly Dictionary<string, App> _apps = [];
     private readonly Dictionary<string, int> _createdCounts = [];
+    private readonly Dictionary<string, int> _gpus = [];
     private readonly HashSet<string> _lostNodes = [];
     private Func<Task>? _step;
     private int _roundCount;
@@ -122,7 +124,10 @@ internal sealed class SteppedCluster : IDisposable
         node["status"]!["allocatable"]!["memory"] = $"{memoryGi}Gi";
         node["status"]!["allocatable"]!["nvidia.com/gpu"] = $"{gpus}";
         Api.Create(Node.Resource, node);
+        _gpus[name] = gpus;
     }
+
+    public int GpusOf(string node) => _gpus[node];
 
     /// <summary>Adds a queue and a namespace of the same name.</summary>
     public void AddQueue(string name, string spec = "")
@@ -188,6 +193,21 @@ internal sealed class SteppedCluster : IDisposable
         {
             Api.Delete(KeyOf(pod));
             Add(AppOf(pod));
+        }
+    }
+
+    /// <summary>Turns on a feature. It takes effect with the next leader.</summary>
+    public void Enable(string feature) =>
+        Api.Patch(ClusterFeature.Key, Given.Parse($"{{'data':{{'{feature}':'true'}}}}"));
+
+    /// <summary>Writes the queues' statuses, which the stepped loop leaves out.</summary>
+    public void WriteQueueStatuses()
+    {
+        var statuses = QueueStatuses.Of(State);
+        foreach (var queue in Api.All(Queue.Resource))
+        {
+            Api.Patch(queue.Key, new() { ["status"] = null }, "status");
+            Api.Patch(queue.Key, new() { ["status"] = statuses[queue.Name] }, "status");
         }
     }
 

@@ -1,0 +1,73 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+
+namespace ControlPlane.Tests.Controllers.Scheduling;
+
+/// <summary>One node with one CPU, and the queues <c>a</c> and <c>b</c>.</summary>
+public sealed class QueueStatusTests : IAsyncDisposable
+{
+    private readonly OfferCluster _cluster = new();
+
+    public QueueStatusTests()
+    {
+        _cluster.AddNode("n", 1);
+        _cluster.AddQueue("a");
+        _cluster.AddQueue("b");
+    }
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task A_new_leader_continues_from_the_stored_usage()
+    {
+        _cluster.SetFeature("version-level-6", true);
+        _cluster.AddPod("first", 1, "a");
+        _cluster.IsClockRunning = true;
+        _cluster.Start();
+        await _cluster.UntilAsync(() => StatusOf("a", "used", "pods") == "1", "a's status");
+        await _cluster.StopAsync();
+
+        _cluster.Advance(TimeSpan.FromMinutes(1));
+        _cluster.Remove(Assert.Single(_cluster.Api.All<Pod>()));
+        _cluster.AddPod("second", 1, "a");
+        _cluster.AddPod("other", 1, "b");
+        _cluster.Start();
+        await _cluster.BoundAsync("other");
+        await _cluster.UntilAsync(() => StatusOf("a", "pastUsage", "average", "cpu") != "", "a's past usage");
+    }
+
+    [Fact]
+    public async Task Below_level_6_the_usage_orders_turns_and_is_not_stored()
+    {
+        _cluster.Api.VersionFloor = 5;
+        _cluster.AddPod("first", 1, "a");
+        _cluster.IsClockRunning = true;
+        _cluster.Start();
+        await _cluster.UntilAsync(() => StatusOf("a", "used", "pods") == "1", "a's status");
+        _cluster.AddPod("second", 1, "a");
+        _cluster.AddPod("other", 1, "b");
+        await _cluster.UntilAsync(() => StatusOf("b", "waiting", "pods") == "1", "b's status");
+        _cluster.Remove(await _cluster.BoundAsync("first"));
+        await _cluster.BoundAsync("other");
+        Assert.Equal("", StatusOf("a", "pastUsage", "time"));
+    }
+
+    [Fact]
+    public async Task A_framework_gets_its_turn_after_the_pod_of_a_sibling()
+    {
+        _cluster.AddPod("first", 1, "a");
+        _cluster.IsClockRunning = true;
+        _cluster.Start();
+        await _cluster.UntilAsync(() => StatusOf("a", "used", "pods") == "1", "a's status");
+        _cluster.AddFramework("f", "'tasks':1,'resources':{'cpu':1}", "b");
+        _cluster.AddPod("second", 1, "a");
+        await _cluster.UntilAsync(() => StatusOf("a", "waiting", "pods") == "1", "a's status");
+        _cluster.IsClockRunning = false;
+        _cluster.Remove(await _cluster.BoundAsync("first"));
+        await _cluster.OfferAsync("f");
+    }
+
+    private string StatusOf(string queue, params string[] path) =>
+        _cluster.Api.Find(new(Queue.Resource, null, queue))!.ToDocument().Text(["status", .. path]);
+}
