@@ -88,6 +88,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Autoscale custom kinds, and read metrics from adapters",
         check: "Check `kubectl get hpa -A`: autoscalers with such a target or metric start to scale, also down");
 
+    internal static ClusterFeature LastingReservations { get; } = Add(ProductRelease.V05, "lasting-reservations",
+        "Keep capacity reserved for a gang or a large pod while it makes progress, also against its own queue",
+        check: "Small pods can wait longer, and capacity stays idle while it is collected");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Gangs;
@@ -15,57 +14,98 @@ namespace ControlPlane.Controllers.Scheduling.Preemption;
 internal sealed class CapacityReservation(TimeProvider time)
 {
     /// <summary>
-    /// After this time the reservation is released, so that another gang gets a turn and idle capacity is used.
+    /// After this time the reservation is released, so that another gang gets a turn and idle capacity is used. A
+    /// lasting one counts from its last progress, and gets more time after each stall.
     /// </summary>
     public static readonly TimeSpan ReservationTimeout = TimeSpan.FromMinutes(5);
+
+    private readonly ReservationStalls _stalls = new();
 
     // The gangs and classes that could not reserve in the state of _failedAt.
     private readonly HashSet<object> _failed = [];
     private object? _failedAt;
-    private long _reservedSince;
+    private Attempt? _attempt;
     private long _sequence;
 
     // The sequence number of the last reservation that ended without expiring. Earlier ones no longer cost a place.
     private long _forgivenSequence;
-    private bool _isHeld;
 
     /// <summary>Starts, hands over or ends the reservation.</summary>
     /// <returns>Whether anything changed.</returns>
     public bool Update(ClusterState state)
     {
         var holder = state.Reserving.FirstOrDefault();
-        if (holder is null && _isHeld) _forgivenSequence = _sequence;
-        _isHeld = holder is not null;
-        if (holder is not null && time.GetElapsedTime(_reservedSince) >= ReservationTimeout)
+        if (holder is null)
         {
-            _isHeld = false;
-            LiftedNominations.Of(state, state.Reserving);
+            if (_attempt is not null) _forgivenSequence = _sequence;
+            _attempt = null;
+            _stalls.Trim(state);
+        }
+        else if (_attempt is not { } attempt || HasExpired(state, attempt))
+        {
+            Expire(state);
             return true;
         }
 
         if (!state.SearchVersion.Equals(_failedAt)) _failed.Clear();
         _failedAt = state.SearchVersion;
         var line = new ReservationLine(state);
-        var candidates = line.Candidates().Where(pod => !_failed.Contains(SearchLog.KeyOf(pod))
+        var candidates = line.Candidates(pod => !_failed.Contains(SearchLog.KeyOf(pod))
             && (holder is null || TakesOver(state, pod, holder)));
+        var lastingPods = new Dictionary<(bool IsForGang, long? OutlastedAt), LastingPods>();
         foreach (var pod in line.InOrder(candidates, PlaceOf))
         {
             if (!_failed.Add(SearchLog.KeyOf(pod))) continue;
+            var key = ReservationStalls.KeyOf(pod);
             var lifted = LiftedNominations.Of(state, state.Reserving);
-            if (!TryReserve(state, pod))
+            if (!TryReserve(state, pod, LastingPodsFor(pod, key)))
             {
                 lifted.Restore();
                 continue;
             }
 
-            _isHeld = true;
-            _reservedSince = time.GetTimestamp();
+            var missing = ReservedCapacity.MissingShareIn(state);
+            _attempt = new(key, state.LastAssignedAt) { ProgressAt = time.GetTimestamp(), LeastMissing = missing };
             pod.LastReservation = ++_sequence;
             pod.Gang?.StartsWith?.LastReservation = _sequence;
             return true;
         }
 
         return false;
+
+        LastingPods LastingPodsFor(ScheduledPod pod, StallKey key)
+        {
+            var isGang = pod.Gang?.StartsWith is not null;
+            var outlastedAt = state.HasLastingReservations ? _stalls.Of(key).OutlastedAt : null;
+            if (lastingPods.TryGetValue((isGang, outlastedAt), out var known)) return known;
+            return lastingPods[(isGang, outlastedAt)] = new(state, isGang, outlastedAt);
+        }
+    }
+
+    // Also notes any progress.
+    private bool HasExpired(ClusterState state, Attempt attempt)
+    {
+        if (!state.HasLastingReservations) return time.GetElapsedTime(attempt.ProgressAt) >= ReservationTimeout;
+        var missing = ReservedCapacity.MissingShareIn(state);
+        attempt.IsDisplaced = missing > attempt.LeastMissing;
+        if (missing < attempt.LeastMissing)
+        {
+            attempt.LeastMissing = missing;
+            attempt.ProgressAt = time.GetTimestamp();
+        }
+
+        return time.GetElapsedTime(attempt.ProgressAt) >= _stalls.Of(attempt.Key).Timeout;
+    }
+
+    private void Expire(ClusterState state)
+    {
+        if (state.HasLastingReservations && _attempt is { } attempt)
+        {
+            _stalls.Add(attempt.Key, attempt.LastAssignedAt, attempt.IsDisplaced);
+        }
+
+        _attempt = null;
+        LiftedNominations.Of(state, state.Reserving);
     }
 
     // A pod whose reservation has expired goes behind the others, until one of them has started.
@@ -94,16 +134,19 @@ internal sealed class CapacityReservation(TimeProvider time)
         return ([first], new GangShape(1, null));
     }
 
-    private static bool TryReserve(ClusterState state, ScheduledPod first)
+    private static bool TryReserve(ClusterState state, ScheduledPod first, LastingPods lasting)
     {
         if (PodsOf(state, first) is not var (pods, shape)) return false;
-        var places = GangReservationPlanner.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), shape, TakenBy);
+        var places = GangReservationPlanner.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), shape, lasting.On);
         if (places.IsEmpty) return false;
         var requested = PreemptionPass.RequestsOf(places.Select(place => pods[place.Pod]));
         for (var queue = first.Queue.Node; queue is not null; queue = queue.Parent)
         {
-            var limits = queue.Settings.Limit;
-            if (limits.Any(limit => NodeTable.AmountOf(requested, limit.Resource) > limit.Amount)) return false;
+            foreach (var (resource, limit) in queue.Settings.Limit)
+            {
+                var amount = NodeTable.AmountOf(requested, resource);
+                if (amount > 0 && amount + lasting.Under(queue, resource) > limit) return false;
+            }
         }
 
         var guarantee = state.IsolatesTenants ? state.Queues.Tree.FindGuarantee(first.Queue.Node, requested) : null;
@@ -115,20 +158,19 @@ internal sealed class CapacityReservation(TimeProvider time)
 
         first.Gang?.StartsWith?.MarkUnschedulable(state);
         return true;
-
-        // Capacity for which other pods are nominated will not become free either.
-        long TakenBy(int row, int resource) => state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
-            .Where(pod => pod.Phase == SchedulingPhase.Nominated || Outlasts(pod, first))
-            .Sum(pod => NodeTable.AmountOf(pod.Class.Requests, resource));
     }
 
-    /// <summary>
-    /// Returns whether waiting for a pod would keep its node idle for good. Only a gang waits for services to move.
-    /// </summary>
-    private static bool Outlasts(ScheduledPod pod, ScheduledPod waiting)
+    /// <summary>The current reservation.</summary>
+    /// <param name="LastAssignedAt">The <see cref="ClusterState.LastAssignedAt"/> at its start.</param>
+    private sealed record Attempt(StallKey Key, long LastAssignedAt)
     {
-        var view = pod.Pod.As<Pod>();
-        if (pod.IsTerminating || view.Metadata.ControllerRef is not { } owner) return false;
-        return waiting.Gang?.StartsWith is null ? view.Spec.RestartPolicy == "Always" : owner.Kind == "DaemonSet";
+        /// <summary>The timestamp of its start, or of its last progress.</summary>
+        public long ProgressAt { get; set; }
+
+        /// <summary>The lowest <see cref="ReservedCapacity.MissingShareIn"/> so far. Progress lowers it.</summary>
+        public double LeastMissing { get; set; }
+
+        /// <summary>Whether other pods run on capacity that it had collected.</summary>
+        public bool IsDisplaced { get; set; }
     }
 }

@@ -1,6 +1,7 @@
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Gangs;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 
@@ -14,14 +15,15 @@ internal sealed class ReservationLine(ClusterState state)
     private List<(QueueNode Queue, PodClass Class)> Rivals => field ??= [.. FindRivals()];
 
     /// <summary>Returns the single pods that may reserve, and the first pod of each gang that may.</summary>
-    public IEnumerable<ScheduledPod> Candidates()
+    /// <param name="include">Selects among them.</param>
+    public IEnumerable<ScheduledPod> Candidates(Func<ScheduledPod, bool> include)
     {
         var served = state.Queues.All.Where(queue => queue is { Node: not null, LastPlacement: not null }).ToList();
         var gangs = state.Gangs.All.Where(gang => gang.IsReady).Select(gang => gang.First!)
-            .Where(pod => pod.Queue.Node is not null && (!HasRivalAhead(pod) || IsOvertaken(pod, served)));
-        // A reserving pod could not start on revocable capacity.
-        var queues = state.Queues.All.Except(state.Revocable.Queues);
-        return gangs.Concat(queues.SelectMany(queue => OvertakenIn(queue, served)));
+            .Where(pod => pod.Queue.Node is not null && include(pod))
+            .Where(pod => !HasRivalAhead(pod) || IsOvertaken(pod, served));
+        var queues = state.HasLastingReservations ? state.Queues.All : state.Queues.All.Except(state.Revocable.Queues);
+        return gangs.Concat(queues.SelectMany(queue => OvertakenIn(queue, served)).Where(include));
     }
 
     /// <summary>Orders candidates by their place, then by their queues' tiers and turns, then as in a queue.</summary>
@@ -47,6 +49,7 @@ internal sealed class ReservationLine(ClusterState state)
         if (queue.Waiting.Count == 0 || queue.Node is null) return [];
         var since = queue.LastPlacement?.Sequence ?? 0;
         var later = served.FindAll(other => other.LastPlacement?.Sequence > since && MayPrecede(queue, other));
+        if (state.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
         if (later.Count == 0) return [];
         return queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).DistinctBy(pod => pod.Class)
             .Where(pod => later.Exists(other => HasOvertaken(other.LastPlacement!.Value, pod)));
@@ -97,11 +100,21 @@ internal sealed class ReservationLine(ClusterState state)
             && tree.Turns.Compare(rival.Queue, rival.Class.Requests, queue, gang.Class.Requests) < 0);
     }
 
+    // A gang's victim search can report an obstacle for its first pod, although the rest would fit nowhere.
+    private bool CanEverStart(ScheduledPod pod)
+    {
+        if (pod.Gang?.StartsWith is not { } gang) return true;
+        if (gang.First != pod || !gang.IsReady) return false;
+        if (gang.InitialPods(one => one.Class.FitsEmptyNode(state.Nodes)) is not var (pods, shape)) return false;
+        var classes = pods.ConvertAll(one => one.Class);
+        return !GangReservationPlanner.Choose(state.Nodes, classes, shape, static (_, _) => 0).IsEmpty;
+    }
+
     private IEnumerable<(QueueNode Queue, PodClass Class)> FindRivals()
     {
         foreach (var queue in state.Queues.All)
         {
-            var first = queue.Waiting.FirstOrDefault(state.Searches.WaitsForCapacity);
+            var first = queue.Waiting.FirstOrDefault(pod => state.Searches.WaitsForCapacity(pod) && CanEverStart(pod));
             if (first is not null) yield return (queue.Node!, first.Class);
         }
 

@@ -108,6 +108,12 @@ internal sealed class ClusterState
     /// <summary>Whether <see cref="ClusterFeature.JobReclaim"/> is enabled.</summary>
     public bool MarksReclaimed { get; private set; }
 
+    /// <summary>Whether <see cref="ClusterFeature.LastingReservations"/> is enabled.</summary>
+    public bool HasLastingReservations { get; private set; }
+
+    /// <summary>The highest <see cref="ScheduledPod.AssignedAt"/> so far.</summary>
+    public long LastAssignedAt => _lastArrival;
+
     public RevocablePool Revocable { get; }
 
     public UsageMeter Usage { get; }
@@ -171,6 +177,7 @@ internal sealed class ClusterState
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
         _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
         MarksReclaimed = ClusterFeature.JobReclaim.IsEnabledIn(view);
+        HasLastingReservations = ClusterFeature.LastingReservations.IsEnabledIn(view);
         StoredUsage.IsEnabled = ClusterFeature.VersionLevel6.IsEnabledIn(view);
         Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
         if (Reclaims != reclaimed) _version++;

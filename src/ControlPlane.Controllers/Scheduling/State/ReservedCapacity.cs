@@ -1,3 +1,4 @@
+using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.State;
@@ -5,6 +6,29 @@ namespace ControlPlane.Controllers.Scheduling.State;
 /// <summary>Measures how far the current reservation is from starting.</summary>
 internal static class ReservedCapacity
 {
+    /// <summary>
+    /// Returns what it lacks on its nodes and under limits, as a sum of shares. It falls whenever a pod that is in the
+    /// way finishes.
+    /// </summary>
+    public static double MissingShareIn(ClusterState state)
+    {
+        var tree = state.Queues.Tree;
+        var missing = UncollectedIn(state);
+        if (state.Reserving.FirstOrDefault()?.Queue.Node is { } own)
+        {
+            var requested = PodClass.TotalOf(state.Reserving.Select(pod => pod.Class));
+            foreach (var (_, resource, excess) in tree.ExcessOf(own, requested))
+            {
+                // The queue's usage already includes the reservation.
+                var occupied = Int128.Max(0, excess - NodeTable.AmountOf(requested, resource));
+                missing[resource] = missing.GetValueOrDefault(resource) + occupied;
+            }
+        }
+
+        return missing.OrderBy(amount => amount.Key)
+            .Sum(amount => tree.DominantShareOf(new Dictionary<int, Int128>([amount])));
+    }
+
     /// <summary>Returns the reserved amounts that other pods still occupy, by resource.</summary>
     public static Dictionary<int, Int128> UncollectedIn(ClusterState state)
     {

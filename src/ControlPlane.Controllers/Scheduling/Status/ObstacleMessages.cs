@@ -13,6 +13,8 @@ internal sealed class ObstacleMessages(ClusterState state)
     private readonly Dictionary<PodQueue, ILookup<(string?, string), string>> _replicaSets = [];
     private readonly TurnMessages _turns = new(state);
 
+    private string ReservationEnd => state.HasLastingReservations ? "until it starts or stalls" : "up to five minutes";
+
     /// <summary>Returns null if preemption could not help the pod, or it has not been tried.</summary>
     public PendingReason? Of(ScheduledPod pod)
     {
@@ -31,7 +33,7 @@ internal sealed class ObstacleMessages(ClusterState state)
                 "Request less, or raise the queue's guarantee or tier"),
             Obstacle.Policy => ("its preemptionPolicy is Never", "Use a priority class that preempts"),
             Obstacle.Reservation when state.Reserving.FirstOrDefault() is { } holder =>
-                ($"the free capacity is reserved for {NameOf(holder)}", "Wait up to five minutes, or add capacity"),
+                ($"the free capacity is reserved for {NameOf(holder)}", $"Wait {ReservationEnd}, or add capacity"),
             Obstacle.Cycle => ("it would repeat a cycle of preemptions between queues", "Wait, or add capacity"),
             Obstacle.Budget => ($"PodDisruptionBudget \"{record.Budget}\" allows no more disruptions",
                 "Relax that budget, or add capacity"),

@@ -49,6 +49,7 @@ internal sealed class AgingCluster : IDisposable
         _random = new(seed);
         _isIsolated = _random.Next(2) == 0;
         _cluster = new(_isIsolated);
+        if (seed % 3 != 0) _cluster.Enable("lasting-reservations");
         _oracle = new(_nodes);
         for (var count = _random.Next(2, 5); count > 0; count--) AddNode();
         for (var count = _random.Next(2, 6); count > 0; count--) AddQueue();

@@ -1,0 +1,41 @@
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Queues;
+
+namespace ControlPlane.Controllers.Scheduling.Preemption;
+
+/// <summary>
+/// The pods that a reservation must not wait for, because its nodes could stay idle for good. Valid until the state
+/// changes.
+/// </summary>
+/// <param name="outlastedAt">See <see cref="StallRecord.OutlastedAt"/>.</param>
+internal sealed class LastingPods(ClusterState state, bool isForGang, long? outlastedAt)
+{
+    private readonly Dictionary<(int Row, int Resource), long> _onNode = [];
+
+    /// <summary>Returns how much of a node's resource will not become free.</summary>
+    public long On(int row, int resource)
+    {
+        if (_onNode.TryGetValue((row, resource), out var known)) return known;
+        return _onNode[(row, resource)] = state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
+            .Where(pod => pod.Phase == SchedulingPhase.Nominated || Includes(pod))
+            .Sum(pod => NodeTable.AmountOf(pod.Class.Requests, resource));
+    }
+
+    /// <summary>Returns how much of a queue's limit will not become free.</summary>
+    public double Under(QueueNode limited, int resource) => !state.HasLastingReservations ? 0
+        : state.Queues.All.Where(queue => limited.Contains(queue.Node)).SelectMany(queue => queue.Assigned)
+            .Where(Includes)
+            .Sum(pod => (double)NodeTable.AmountOf((pod.Class.Regular ?? pod.Class).Requests, resource));
+
+    // Only a gang waits for services to move, and only until its first stall.
+    private bool Includes(ScheduledPod pod)
+    {
+        if (pod.IsTerminating) return false;
+        if (pod.AssignedAt <= outlastedAt) return true;
+        if (state.HasLastingReservations && pod.IsService && (!isForGang || outlastedAt is not null)) return true;
+        if (!pod.IsService || pod.Pod.As<Pod>().Metadata.ControllerRef is not { } owner) return false;
+        return !isForGang || owner.Kind == "DaemonSet";
+    }
+}

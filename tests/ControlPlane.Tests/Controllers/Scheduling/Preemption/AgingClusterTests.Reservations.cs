@@ -1,0 +1,103 @@
+using ControlPlane.Api.Kinds.Nodes;
+
+namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
+
+// Large pods and gangs beside endless backlogs of small pods.
+public sealed partial class AgingClusterTests
+{
+    private const int NodeGpus = BacklogCluster.GpusPerNode;
+
+    [Theory]
+    [InlineData(0, 4)]
+    [InlineData(4, 20, Explicit = true, Traits = ["Speed", "Slow"])]
+    public Task Large_work_that_fits_beside_the_endless_pods_starts_within_a_bound(int first, int count) =>
+        ForSeedsAsync(first, count, async (backlogs, number) =>
+        {
+            var random = backlogs.Random;
+            var cluster = backlogs.Cluster;
+            var duration = TimeSpan.FromMinutes(random.GetItems<int>([10, 30, 60, 240], 1)[0]);
+            var gangSize = random.Next(1, 3);
+            var isOwnQueue = number % 2 == 0;
+            var isPreemptible = number % 4 >= 2;
+            cluster.Enable("lasting-reservations");
+            foreach (var name in (string[])["q0", "q1"])
+            {
+                cluster.AddQueue(name, isPreemptible ? "'tier':'preemptible'" : "");
+            }
+
+            var endlessCount = random.Next(2);
+            for (var node = 0; node < endlessCount + gangSize; node++)
+            {
+                cluster.AddNode($"n{node}", cpu: 32, gpus: NodeGpus);
+            }
+
+            var report = new RevocableCapacity(0, 0, cluster.Time.GetUtcNow());
+            cluster.Api.Patch(new(Node.Resource, null, "n0"),
+                Given.Parse($"{{'metadata':{{'annotations':{{'{RevocableCapacity.Annotation}':'{report}'}}}}}}"));
+            cluster.Add(BacklogCluster.JobOf("endless", "q0", gpus: 1), endlessCount, "n0");
+            backlogs.Add(new(BacklogCluster.JobOf("small", isOwnQueue ? "q1" : "q0", gpus: 1), duration));
+            await backlogs.RunAsync(duration);
+            var large = BacklogCluster.JobOf("large", "q1", NodeGpus);
+            if (gangSize == 1) cluster.Add(large);
+            else cluster.AddGang(large, gangSize);
+
+            // It stalls until its timeout exceeds the duration, and once behind the endless pod. Each attempt waits
+            // for the pods of the last one to finish, and then for its own.
+            var attemptCount = 1 + Math.Ceiling(Math.Log(duration.TotalMinutes / 5, 4)) + endlessCount;
+            var bound = duration * ((2 * attemptCount) + 1);
+            Assert.True(await backlogs.RunAsync(bound, until: "large"),
+                $"{gangSize} large pods have not started within {bound} beside pods of {duration}");
+        });
+
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(1, 7, Explicit = true, Traits = ["Speed", "Slow"])]
+    public Task Backlogs_of_small_and_of_large_pods_get_gpus_in_proportion_to_their_weights(int first, int count) =>
+        ForSeedsAsync(first, count, async (backlogs, number) =>
+        {
+            var random = backlogs.Random;
+            var cluster = backlogs.Cluster;
+            cluster.Enable("lasting-reservations");
+            cluster.Enable("version-level-6");
+            backlogs.StepsPerElection = 200;
+            cluster.AddNode("n", cpu: 128, gpus: NodeGpus);
+            var weights = random.GetItems<int>([1, 1, 2, 3], 2);
+            int[] sizes = [1 + (number % 4), NodeGpus];
+            random.Shuffle(sizes);
+            for (var index = 0; index < weights.Length; index++)
+            {
+                cluster.AddQueue($"q{index}", $"'weight':{weights[index]}");
+                cluster.Add(new($"web{index}", $"q{index}"), random.Next(3));
+                var gangSize = sizes[index] == NodeGpus ? random.Next(1, 3) : 1;
+                var job = BacklogCluster.JobOf($"job{index}", $"q{index}", sizes[index] / gangSize);
+                backlogs.Add(new(job, 2 * HalfHour, gangSize));
+            }
+
+            await backlogs.RunAsync(TimeSpan.FromDays(3));
+            AssertProportional(backlogs, weights, $"pods of {string.Join(" and ", sizes)} GPUs");
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_team_that_reserves_behind_its_own_endless_pod_holds_up_no_other(bool isUnderLimit)
+    {
+        using var backlogs = new BacklogCluster((int)PropertyTest.Seed);
+        var cluster = backlogs.Cluster;
+        cluster.Enable("lasting-reservations");
+        cluster.AddNode("n", cpu: 32, gpus: NodeGpus);
+        cluster.AddQueue("q0", isUnderLimit ? "'limit':{'nvidia.com/gpu':'6'}" : "");
+        cluster.AddQueue("q1");
+        cluster.Add(BacklogCluster.JobOf("endless", "q0", gpus: 1), node: "n");
+        for (var number = 0; number < 3; number++)
+        {
+            cluster.AddGang(BacklogCluster.JobOf($"stuck{number}", "q0", isUnderLimit ? 3 : 4), 2);
+        }
+
+        AddBacklogs(backlogs, "q1");
+        await backlogs.RunAsync(TimeSpan.FromHours(5));
+        Assert.InRange(backlogs.GpuHoursOf("q1"), 0.9 * 7 * 5, 7 * 5.01);
+        cluster.Add(BacklogCluster.JobOf("large", "q1", gpus: 7));
+        Assert.True(await backlogs.RunAsync(TimeSpan.FromHours(3), until: "large"));
+    }
+}
