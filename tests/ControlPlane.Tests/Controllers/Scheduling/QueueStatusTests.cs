@@ -68,6 +68,18 @@ public sealed class QueueStatusTests : IAsyncDisposable
         await _cluster.OfferAsync("f");
     }
 
+    [Fact]
+    public async Task The_status_is_written_before_all_pods_of_a_backlog_have_their_message()
+    {
+        const int PodCount = 250;
+        for (var number = 0; number < PodCount; number++) _cluster.AddPod($"p{number}", 2, "a");
+        _cluster.Start();
+        await _cluster.UntilAsync(() => StatusOf("a", "waiting", "pods") == $"{PodCount}"
+            && _cluster.Api.All<Pod>().All(pod => pod.Status.Conditions.Length > 0), "the status and all messages");
+        var statusRevision = _cluster.Api.Find(new(Queue.Resource, null, "a"))!.ResourceVersion;
+        Assert.True(statusRevision < _cluster.Api.All(Pod.Resource).Max(pod => pod.ResourceVersion));
+    }
+
     private string StatusOf(string queue, params string[] path) =>
         _cluster.Api.Find(new(Queue.Resource, null, queue))!.ToDocument().Text(["status", .. path]);
 }
