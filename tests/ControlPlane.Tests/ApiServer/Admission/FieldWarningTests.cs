@@ -63,6 +63,23 @@ public sealed class FieldWarningTests
         Assert.Equal(fields, string.Join(' ', request.Warnings.Select(text => text.Split(':')[0].Split('.')[^1])));
     }
 
+    [Theory]
+    [InlineData("labels", "scheduling.x-k8s.io/pod-group", "", true)]
+    [InlineData("annotations", "scheduling.k8s.io/group-name", "", true)]
+    [InlineData("labels", "scheduling.x-k8s.io/pod-group", ", schedulerName: coscheduler", false)]
+    [InlineData("labels", "scheduling.x-k8s.io/pod-group", ", schedulingGroup: {podGroupName: g}", false)]
+    public async Task The_gang_label_of_another_scheduler_draws_a_warning_that_names_PodGroups(
+        string map, string key, string more, bool isWarned)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        Assert.True(KindTable.Served.TryFindByUserInput("jobs", out var jobs));
+        var request = TestPipeline.Request();
+        await api.CreateAsync(jobs, "a", $"spec: {{template: {{metadata: {{{map}: {{{key}: g}}}}, "
+            + $"spec: {{restartPolicy: Never, {Container}]{more}}}}}}}", request);
+        Assert.Equal(isWarned, request.Warnings.Exists(text => text.Contains("create a PodGroup")
+            && text.StartsWith($"spec.template.metadata.{map}[{key}]: has no effect", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task Changing_a_released_volume_to_Delete_draws_a_warning()
     {
