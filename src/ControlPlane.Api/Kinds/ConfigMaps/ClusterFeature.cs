@@ -92,6 +92,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Keep capacity reserved for a gang or a large pod while it makes progress, also against its own queue",
         check: "Small pods can wait longer, and capacity stays idle while it is collected");
 
+    internal static ClusterFeature BorrowerPromotion { get; } = Add(ProductRelease.V05, "borrower-promotion",
+        "Give a queue's regular capacity to its running borrowers before its new pods",
+        check: "A promoted borrower holds regular capacity, so higher tiers must preempt it");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

@@ -111,6 +111,9 @@ internal sealed class ClusterState
     /// <summary>Whether <see cref="ClusterFeature.LastingReservations"/> is enabled.</summary>
     public bool HasLastingReservations { get; private set; }
 
+    /// <summary>Whether <see cref="ClusterFeature.BorrowerPromotion"/> is enabled.</summary>
+    public bool PromotesBorrowers { get; private set; }
+
     /// <summary>The highest <see cref="ScheduledPod.AssignedAt"/> so far.</summary>
     public long LastAssignedAt => _lastArrival;
 
@@ -178,6 +181,7 @@ internal sealed class ClusterState
         _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
         MarksReclaimed = ClusterFeature.JobReclaim.IsEnabledIn(view);
         HasLastingReservations = ClusterFeature.LastingReservations.IsEnabledIn(view);
+        PromotesBorrowers = ClusterFeature.BorrowerPromotion.IsEnabledIn(view);
         StoredUsage.IsEnabled = ClusterFeature.VersionLevel6.IsEnabledIn(view);
         Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
         if (Reclaims != reclaimed) _version++;
@@ -258,6 +262,15 @@ internal sealed class ClusterState
     {
         Move(pod, SchedulingPhase.Assumed, pod.NodeName);
         _placer.ChoosePorts(pod);
+    }
+
+    /// <summary>Charges a bound borrower to its node's regular capacity from now on.</summary>
+    public void PromoteBorrower(ScheduledPod pod)
+    {
+        pod.IsPromotedBorrower = true;
+        _version++;
+        _holdersVersion++;
+        Reclassify(pod);
     }
 
     /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
@@ -364,6 +377,7 @@ internal sealed class ClusterState
 
         // The mark is stored with the binding.
         if (pod.Class.IsRevocable && !pod.Pod.As<Pod>().IsBound) next = next.AsRevocable(Nodes);
+        if (pod.IsPromotedBorrower) next = next.Regular ?? next;
         // Once a pod has a node, only its requests and the selections that match it are relevant.
         if (!next.Affinity.Sets.SequenceEqual(pod.Class.Affinity.Sets)
             || !next.Requests.SequenceEqual(pod.Class.Requests) || next.IsRevocable != pod.Class.IsRevocable)
@@ -448,7 +462,7 @@ internal sealed class ClusterState
             pod ??= New(item, view);
             UpdateAssignedPod(pod, item);
             // Another leader may have bound it, to the other kind of capacity.
-            if (Reclaiming.IsRevocable(view) != pod.Class.IsRevocable) Reclassify(pod);
+            if (Reclaiming.IsRevocable(view) != (pod.Class.IsRevocable || pod.IsPromotedBorrower)) Reclassify(pod);
             Move(pod, SchedulingPhase.Bound, view.Spec.NodeName);
         }
         else if (pod?.NodeName is not null && !isLiveRead

@@ -42,11 +42,39 @@ internal sealed class RevocablePool(ClusterState state)
     /// <summary>Updates the columns. Regular placements do not, so call it before reading them.</summary>
     public void Refresh()
     {
-        foreach (var (name, report) in _reports)
+        foreach (var (name, report) in _reports) Refresh(name, report);
+    }
+
+    /// <summary>
+    /// Takes back the placements that would displace a borrower of the same queue and no lower priority, and gives
+    /// their capacity to the borrowers.
+    /// </summary>
+    /// <param name="placed">A round's pods on regular capacity. Those that return to pending are removed.</param>
+    /// <returns>Whether any was taken back.</returns>
+    public bool PromoteDisplaced(List<ScheduledPod> placed)
+    {
+        if (!state.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
+        var promotedAt = new HashSet<(PodQueue Queue, int Row)>();
+        // The last in its queue's order yields first. A gang cannot give up one of its pods.
+        for (var index = placed.Count - 1; index >= 0; index--)
         {
-            var isValid = state.Reclaims && report.IsFresh(Now ?? report.Time);
-            state.Nodes.SetRevocable(state.Nodes.RowOf(name), isValid ? LentOn(name, report) : null);
+            var pod = placed[index];
+            if (pod.Gang is not null) continue;
+            var place = (pod.Queue, Row: state.Nodes.RowOf(pod.NodeName!));
+            // A large borrower takes the place of several pods.
+            if (promotedAt.Contains(place) && pod.Class.IsOvercommitted(state.Nodes, place.Row))
+            {
+                state.Release(pod);
+            }
+            else if (FindDisplacedBy(pod) is { } borrower)
+            {
+                state.Release(pod);
+                state.PromoteBorrower(borrower);
+                promotedAt.Add(place);
+            }
         }
+
+        return placed.RemoveAll(pod => pod.Phase == SchedulingPhase.Waiting) > 0;
     }
 
     /// <summary>Returns whether such pods or tasks may borrow. A guarantee is served from regular capacity.</summary>
@@ -59,6 +87,28 @@ internal sealed class RevocablePool(ClusterState state)
     {
         var classes = queue.Classes.Keys.Where(wanted => Admits(wanted, queue) && include(wanted)).ToHashSet();
         return classes.Count == 0 ? [] : queue.Waiting.Where(pod => classes.Contains(pod.Class) && MayBorrow(pod));
+    }
+
+    private void Refresh(string nodeName, RevocableCapacity report)
+    {
+        var isValid = state.Reclaims && report.IsFresh(Now ?? report.Time);
+        state.Nodes.SetRevocable(state.Nodes.RowOf(nodeName), isValid ? LentOn(nodeName, report) : null);
+    }
+
+    // Returns a borrower that lacks a resource on the node, now that the pod has taken some of it.
+    private ScheduledPod? FindDisplacedBy(ScheduledPod pod)
+    {
+        var nodes = state.Nodes;
+        var nodeName = pod.NodeName!;
+        var borrowers = state.PodsOn(nodeName).Where(other => other.Queue == pod.Queue && other.Priority >= pod.Priority
+            && other is { Class.IsRevocable: true, Phase: SchedulingPhase.Bound, IsTerminating: false }).ToList();
+        if (borrowers.Count == 0) return null;
+        if (_reports.TryGetValue(nodeName, out var report)) Refresh(nodeName, report);
+        return borrowers.Where(borrower => borrower.Class.Requests.Any(IsTaken)).Min(ScheduledPod.AssignedOrder);
+
+        bool IsTaken(ResourceAmount request) => nodes.IsRevocable(request.Resource) && request.Amount > 0
+            && nodes.FreeOf(nodes.RowOf(nodeName), request.Resource) < 0
+            && NodeTable.AmountOf(pod.Class.Requests, nodes.RegularOf(request.Resource)) > 0;
     }
 
     // An agent evicts single pods, which would break a gang.

@@ -22,7 +22,12 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
 
     private List<ScheduledPod>? PlaceWith(IReadOnlyCollection<ScheduledFramework> frameworks, int placementsMax)
     {
-        var placed = Place(placementsMax, frameworks.Count == 0 ? null : new(state, frameworks));
+        var placed = Place(placementsMax, frameworks.Count == 0 ? null : new(state, frameworks), out var hasPromoted);
+        while (hasPromoted && placed!.Count == 0)
+        {
+            placed = Place(placementsMax, offers: null, out hasPromoted) ?? placed;
+        }
+
         return placed?.Count > 0 || !state.Revocable.IsOpen ? placed
             : PlaceRevocable(frameworks, placementsMax) ?? placed;
     }
@@ -60,8 +65,10 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         return placed;
     }
 
-    private List<ScheduledPod>? Place(int placementsMax, OfferRound? offers)
+    /// <param name="hasPromoted">Whether a borrower got the capacity of a pod, which may fit elsewhere.</param>
+    private List<ScheduledPod>? Place(int placementsMax, OfferRound? offers, out bool hasPromoted)
     {
+        hasPromoted = false;
         var candidates = new List<List<ScheduledPod>>();
         var lines = new List<QueueBacklog>();
         var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
@@ -96,6 +103,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
 
         var placed = Place(lines, candidates, placementsMax);
         offers?.Finish();
+        hasPromoted = state.Revocable.PromoteDisplaced(placed);
         foreach (var (queue, overtaking) in reordered) overtaking.Count(placed.Where(pod => pod.Queue == queue));
         return placed;
     }

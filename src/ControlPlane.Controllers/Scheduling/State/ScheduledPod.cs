@@ -77,6 +77,9 @@ internal sealed class ScheduledPod
     /// <summary>The number of pods that were placed while <see cref="Overtaking"/> deferred this one.</summary>
     public long OvertakenCount { get; set; }
 
+    /// <summary>Whether it was bound as a borrower, and now holds regular capacity. Its agent is not told.</summary>
+    public bool IsPromotedBorrower { get; set; }
+
     /// <summary>Whether the scheduler is preempting it.</summary>
     public bool IsVictim { get; set; }
 

@@ -50,6 +50,7 @@ internal sealed class AgingCluster : IDisposable
         _isIsolated = _random.Next(2) == 0;
         _cluster = new(_isIsolated);
         if (seed % 3 != 0) _cluster.Enable("lasting-reservations");
+        if (seed % 3 == 1) _cluster.Enable("borrower-promotion");
         _oracle = new(_nodes);
         for (var count = _random.Next(2, 5); count > 0; count--) AddNode();
         for (var count = _random.Next(2, 6); count > 0; count--) AddQueue();
@@ -240,9 +241,12 @@ internal sealed class AgingCluster : IDisposable
     private ModelPod ModelOf(Pod pod, string? node)
     {
         var queue = _queues.Find(one => one.Name == pod.Metadata.Namespace) ?? _default;
+        var isPromoted = pod.IsBound && _cluster.State.PodsOn(pod.Spec.NodeName!)
+            .Any(one => one.IsPromotedBorrower && one.Pod.Uid == pod.Metadata.Uid);
         return new(pod.Metadata.Name, _cluster.AppOf(pod), queue, pod.Spec.Priority ?? 0, node)
         {
-            IsRevocable = Reclaiming.IsRevocable(pod),
+            IsRevocable = Reclaiming.IsRevocable(pod) && !isPromoted,
+            IsPromoted = isPromoted,
         };
     }
 
@@ -367,9 +371,9 @@ internal sealed class AgingCluster : IDisposable
         {
             var others = running.FindAll(other => other.Name != pod.Name);
             Check(!ExceedsLimit(pod, 1, [.. others, .. stranded]), $"{pod.Name} exceeds a limit");
-            var beside = others.Where(other => other.Node == pod.Node && !other.IsRevocable);
+            var beside = others.Where(other => other.Node == pod.Node && !other.HasBorrowed);
             var node = _nodes.Find(one => one.Name == pod.Node)!;
-            Check(pod.IsRevocable || SharingOracle.CountFitting(pod, node, beside) > 0, $"{pod.Node} is overcommitted");
+            Check(pod.HasBorrowed || SharingOracle.CountFitting(pod, node, beside) > 0, $"{pod.Node} is overcommitted");
         }
     }
 

@@ -25,6 +25,11 @@ internal sealed record ModelPod(string Name, App App, ModelQueue Queue, int Prio
 
     public bool IsRevocable { get; init; }
 
+    /// <summary>Whether it started on revocable capacity, and holds regular capacity now.</summary>
+    public bool IsPromoted { get; init; }
+
+    public bool HasBorrowed => IsRevocable || IsPromoted;
+
     public bool IsReserved { get; init; }
 }
 

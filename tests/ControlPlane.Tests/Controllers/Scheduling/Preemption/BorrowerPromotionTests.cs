@@ -1,0 +1,92 @@
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
+
+/// <summary>One node with 4 CPUs. Four pods of the queue <c>batch</c> request them, and lend 2.</summary>
+public sealed class BorrowerPromotionTests : IDisposable
+{
+    private static readonly App Lender = new("lender", "batch"), Borrower = new("borrower", "batch");
+    private static readonly App Next = new("next", "batch");
+
+    private readonly SteppedCluster _cluster = new();
+
+    public BorrowerPromotionTests()
+    {
+        _cluster.AddNode("n", cpu: 4);
+        _cluster.AddQueue("batch", "'tier':'preemptible'");
+        _cluster.AddQueue("other");
+        _cluster.Add(Lender, 4, "n");
+        var report = new RevocableCapacity(2000, 0, _cluster.Time.GetUtcNow());
+        _cluster.Api.Patch(new(Node.Resource, null, "n"),
+            Given.Parse($"{{'metadata':{{'annotations':{{'{RevocableCapacity.Annotation}':'{report}'}}}}}}"));
+        _cluster.Enable("borrower-promotion");
+    }
+
+    public void Dispose() => _cluster.Dispose();
+
+    [Theory]
+    [InlineData(1, false, null)]
+    [InlineData(1, true, null)]
+    [InlineData(2, false, null)]
+    [InlineData(2, true, null)]
+    [InlineData(1, false, "high")]
+    public async Task New_pods_leave_room_for_their_queues_borrowers(int cpu, bool endTogether, string? priorityClass)
+    {
+        await BorrowAsync(Borrower with { Cpu = cpu, PriorityClass = priorityClass });
+        await ReplaceLendersAsync(Next, endTogether);
+        Assert.Equal(2, _cluster.Running("next").Count);
+
+        _cluster.ChangeLeader();
+        await _cluster.SettleAsync();
+        Assert.Equal((2, 0), (_cluster.Running("next").Count, _cluster.VictimCount));
+        Assert.All(_cluster.Running("borrower"), pod => Assert.True(Reclaiming.IsRevocable(pod)));
+
+        _cluster.Running("borrower").ForEach(_cluster.Remove);
+        await _cluster.SettleAsync();
+        Assert.Equal(4, _cluster.Running("next").Count);
+    }
+
+    [Theory]
+    [InlineData("batch", "high")]
+    [InlineData("other", null)]
+    public async Task A_higher_priority_or_another_queue_gets_all_regular_capacity(string queue, string? priorityClass)
+    {
+        await BorrowAsync(Borrower);
+        _cluster.Running("lender").ForEach(_cluster.Remove);
+        _cluster.Add(new("next", queue) { PriorityClass = priorityClass }, 4);
+        await _cluster.SettleAsync();
+        Assert.Equal((4, 0), (_cluster.Running("next").Count, _cluster.VictimCount));
+    }
+
+    [Fact]
+    public async Task A_higher_tier_preempts_promoted_borrowers()
+    {
+        await BorrowAsync(Borrower);
+        await ReplaceLendersAsync(Next, endTogether: true);
+        _cluster.Add(new("web", "other", Cpu: 4));
+        await _cluster.SettleAsync();
+        Assert.Equal((1, 4), (_cluster.Running("web").Count, _cluster.VictimCount));
+    }
+
+    private async Task BorrowAsync(App app)
+    {
+        _cluster.Add(app, 2 / app.Cpu);
+        await _cluster.SettleAsync();
+        Assert.Equal(2 / app.Cpu, _cluster.Running(app.Name).Count(Reclaiming.IsRevocable));
+        // Later pods lend nothing until the next report.
+        _cluster.Time.Advance(TimeSpan.FromSeconds(10));
+    }
+
+    private async Task ReplaceLendersAsync(App app, bool endTogether)
+    {
+        _cluster.Add(app, 4);
+        foreach (var lender in _cluster.Running("lender"))
+        {
+            _cluster.Remove(lender);
+            if (!endTogether) await _cluster.SettleAsync();
+        }
+
+        await _cluster.SettleAsync();
+    }
+}
