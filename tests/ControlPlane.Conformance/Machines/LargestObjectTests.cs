@@ -8,14 +8,14 @@ namespace ControlPlane.Conformance.Machines;
 /// <summary>The team <c>red</c> writes the largest objects that it can, and <c>blue</c> deploys afterward.</summary>
 public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposable
 {
+    private const int SmallLimitMax = 1100;
+
     private readonly TwoTeams _teams = new(output);
     private readonly HttpClient _http =
         new(new SocketsHttpHandler { UseProxy = false, PooledConnectionLifetime = TimeSpan.Zero })
         {
             Timeout = TimeSpan.FromSeconds(5),
         };
-
-    private readonly List<string> _notCreated = [];
 
     private JsonCluster Admin => _teams.Admin;
 
@@ -56,7 +56,7 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
         Assert.NotEmpty(growths);
 
         var stunted = new List<string>();
-        foreach (var growth in growths)
+        foreach (var growth in growths.Where(growth => RecordedLimits.Find(growth) is null))
         {
             var error = await RejectionOfAsync(growth, "probe", 2, isDryRun: true);
             if (error is not null) stunted.Add($"{growth}: {error}");
@@ -72,12 +72,11 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
             }
 
             var clock = Stopwatch.StartNew();
-            var count = await CreateLargestAsync(growth, $"grown-{index}");
-            output.WriteLine($"{growth}: {count} in {clock.ElapsedMilliseconds} ms");
+            var limit = await CreateLargestAsync(growth, $"grown-{index}");
+            output.WriteLine($"{growth}: {limit} in {clock.ElapsedMilliseconds} ms");
         }
 
         await DeployBlueAsync();
-        Assert.Empty(_notCreated);
         var events = await Admin.FindAsync("/api/v1/namespaces/red/events?fieldSelector=reason=BudgetExceeded");
         Assert.Equal(kinds == "network" ? ["NetworkPolicy", "Service"] : [],
             events.Items("items").Select(one => one.Text("involvedObject", "kind")).Distinct().Order());
@@ -103,38 +102,54 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
             .Select(resource => resource.Kind.Kind).Except(["ImageTag"]).Order()];
     }
 
-    /// <summary>Creates the largest object that is accepted. Above 1,100 elements, it is within an eighth.</summary>
-    private async Task<int> CreateLargestAsync(Growth growth, string name)
+    private async Task<Limit> CreateLargestAsync(Growth growth, string name)
+    {
+        if (RecordedLimits.Find(growth) is not { } limit)
+        {
+            var found = await SearchAndCreateAsync(growth, name);
+            RecordedLimits.Update(growth, found);
+            return found;
+        }
+
+        var hint = $"{growth} no longer has the {limit}. If that is intended, run this test with UPDATE_GOLDEN=1";
+        if (limit.Rejected is { } tooMany)
+        {
+            Assert.True(await RejectionOfAsync(growth, name, tooMany, isDryRun: false) is not null, hint);
+        }
+
+        var rejection = await RejectionOfAsync(growth, name, limit.Accepted, isDryRun: false);
+        Assert.True(rejection is null, $"{hint}: {rejection}");
+        return limit;
+    }
+
+    private async Task<Limit> SearchAndCreateAsync(Growth growth, string name)
     {
         // Most lists have either a small limit or only that of the object's size, and small requests are cheap.
         var accepted = 2;
-        var rejected = 1100;
+        int? rejected = SmallLimitMax;
         var expected = growth.RejectedCount;
-        if (await RejectionOfAsync(growth, name, rejected, isDryRun: true) is null)
+        if (await RejectionOfAsync(growth, name, SmallLimitMax, isDryRun: true) is null)
         {
-            accepted = rejected = expected ?? growth.CountMax;
+            accepted = expected ?? growth.CountMax;
+            rejected = null;
         }
 
         while (rejected - accepted > 1)
         {
-            var middle = (accepted + rejected) / 2;
+            var middle = (accepted + rejected!.Value) / 2;
             if (await RejectionOfAsync(growth, name, middle, isDryRun: true) is null) accepted = middle;
             else rejected = middle;
         }
 
         while (await RejectionOfAsync(growth, name, accepted, isDryRun: false) is { } rejection)
         {
-            if (accepted < 1000)
-            {
-                _notCreated.Add($"{growth}: {rejection}");
-                return 0;
-            }
-
+            Assert.True(accepted >= 1000, $"{growth} is accepted only in a dry run: {rejection}");
+            rejected = accepted;
             accepted = Growth.Shrink(accepted, rejection);
         }
 
         Assert.True(accepted != expected, $"{growth} is accepted with {expected} elements; update growth.yaml");
-        return accepted;
+        return new Limit(accepted, rejected);
     }
 
     private Task<string?> RejectionOfAsync(Growth growth, string name, int count, bool isDryRun) =>
