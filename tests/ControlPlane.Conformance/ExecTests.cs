@@ -11,7 +11,8 @@ public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     /// <summary>One kubectl version per protocol.</summary>
-    public static TheoryData<string> Versions() => [.. Kubectl.NewestAndOldestSlowly(), Kubectl.Slow("1.30")];
+    public static TheoryData<string> Versions() =>
+        [Kubectl.Slow(Kubectl.Newest), Kubectl.Slow("1.27"), Kubectl.Slow("1.30")];
 
     [Theory]
     [MemberData(nameof(Versions))]

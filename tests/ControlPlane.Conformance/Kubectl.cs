@@ -25,19 +25,17 @@ internal sealed class Kubectl
 
     public string BinaryPath => _path;
 
-    /// <summary>The newest version in every run, and older ones only with the slow tests.</summary>
-    public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Newest), Slow("1.32")];
+    /// <summary>The newest version, and the one before it in <c>.ci/long kubectl</c>.</summary>
+    public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Newest), Long("1.32")];
 
-    /// <summary>The same two versions, both only with the slow tests.</summary>
-    public static TheoryData<string> VersionsSlowly() => [Slow(Newest), Slow("1.32")];
+    /// <summary>The same two versions, with the newest among the slow tests.</summary>
+    public static TheoryData<string> VersionsSlowly() => [Slow(Newest), Long("1.32")];
 
-    /// <summary>The newest version and the oldest supported one.</summary>
-    public static TheoryData<string> NewestAndOldest() => [new TheoryDataRow<string>(Newest), Slow("1.27")];
+    /// <summary>The newest version, and the oldest supported one in <c>.ci/long kubectl</c>.</summary>
+    public static TheoryData<string> NewestAndOldest() => [new TheoryDataRow<string>(Newest), Long("1.27")];
 
-    /// <summary>
-    /// The same two versions, both only with the slow tests. For tests that take about half a minute.
-    /// </summary>
-    public static TheoryData<string> NewestAndOldestSlowly() => [Slow(Newest), Slow("1.27")];
+    /// <summary>The same two versions, with the newest among the slow tests.</summary>
+    public static TheoryData<string> NewestAndOldestSlowly() => [Slow(Newest), Long("1.27")];
 
     /// <summary>Finds this version of kubectl. Skips the test if it is missing.</summary>
     public static async Task<Kubectl> FindAsync(string version, string kubeconfig, Scratch scratch)
@@ -106,6 +104,9 @@ internal sealed class Kubectl
     public BinaryProcess StartAtTerminal(string arguments) =>
         BinaryProcess.Start(
             "script", _homeDirectory, EnvironmentVariables(), ["-qefc", $"'{_path}' {arguments}", "/dev/null"]);
+
+    private static TheoryDataRow<string> Long(string version) =>
+        Slow(version).WithTrait("Suite", "Long").WithTrait("Part", "kubectl");
 
     private static string Succeeded(Finished finished, string[] arguments)
     {

@@ -30,8 +30,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
               - {name: c, image: busybox, command: [sleep, "600"]}
         """;
 
+    public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Kubectl.Newest), Kubectl.Slow("1.32")];
+
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task Discovery_lists_and_explains_the_served_kinds(string version)
     {
         var (kubectl, _) = await StartAsync(version, "discovery");
@@ -45,7 +47,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     }
 
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task Labels_annotations_and_the_three_patches_change_an_object(string version)
     {
         var (kubectl, space) = await StartAsync(version, "patches");
@@ -69,7 +71,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     }
 
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task Logs_follow_a_pod_to_its_end(string version)
     {
         var (kubectl, space) = await StartAsync(version, "logs");
@@ -88,7 +90,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     }
 
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task A_watch_shows_creation_update_and_deletion(string version)
     {
         var (kubectl, space) = await StartAsync(version, "watch");
@@ -102,7 +104,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     }
 
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task Edit_saves_the_edited_object(string version)
     {
         var (kubectl, space) = await StartAsync(version, "edit");
@@ -114,7 +116,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     }
 
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task The_server_accepts_objects_from_kubectl_generators(string version)
     {
         var (kubectl, space) = await StartAsync(version, "create");
@@ -137,7 +139,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     }
 
     [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
+    [MemberData(nameof(Versions))]
     public async Task Deleting_a_namespace_deletes_its_content(string version)
     {
         var (kubectl, space) = await StartAsync(version, "gone");

@@ -5,6 +5,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
+[Trait("Runs", "Alone")]
 public sealed class StoreFlagTests
 {
     [Theory]

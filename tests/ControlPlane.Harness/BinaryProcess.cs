@@ -10,10 +10,15 @@ namespace ControlPlane.Harness;
 public sealed partial class BinaryProcess : IAsyncDisposable
 {
     private readonly Process _process;
+    private readonly ProcessLog? _log;
     private readonly StringBuilder _output = new();
     private readonly List<(string Text, TaskCompletionSource<string> Line)> _waiters = [];
 
-    private BinaryProcess(Process process) => _process = process;
+    private BinaryProcess(Process process, ProcessLog? log)
+    {
+        _process = process;
+        _log = log;
+    }
 
     /// <summary>
     /// The binary that was built with this assembly, unless <c>CONTROLPLANE_TEST_BINARY</c> names another, such as the
@@ -46,7 +51,8 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         string workingDirectory, IReadOnlyDictionary<string, string>? environment, IEnumerable<string> arguments)
     {
         var start = How(file, workingDirectory, environment, arguments);
-        var started = new BinaryProcess(new Process { StartInfo = start, EnableRaisingEvents = true });
+        var process = new Process { StartInfo = start, EnableRaisingEvents = true };
+        var started = new BinaryProcess(process, ProcessLog.ForDaemon(start));
         started._process.OutputDataReceived += (_, line) => started.Note(line.Data);
         started._process.ErrorDataReceived += (_, line) => started.Note(line.Data);
         started._process.Exited += (_, _) => started.NoteExit();
@@ -79,7 +85,9 @@ public sealed partial class BinaryProcess : IAsyncDisposable
                 + $"not end in time; it said:\n{await output}\n{await error}");
         }
 
-        return new(process.ExitCode, await output, await error);
+        var finished = new Finished(process.ExitCode, await output, await error);
+        ProcessLog.RecordCommand(start, finished);
+        return finished;
     }
 
     /// <summary>Waits for the first line that contains <paramref name="text"/>, including earlier output.</summary>
@@ -223,6 +231,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         lock (_output)
         {
             _output.Append(line).Append('\n');
+            _log?.Append(line);
             reached = [.. _waiters.Where(waiter => line.Contains(waiter.Text)).Select(waiter => waiter.Line)];
             _waiters.RemoveAll(waiter => line.Contains(waiter.Text));
         }

@@ -8,9 +8,11 @@ using ControlPlane.Conformance.Differential;
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>Limits that are each enforced must not multiply when a controller or an agent expands an object.</summary>
+[Trait("Runs", "Alone")]
 public sealed class CombinedGrowthTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private const int GrowthMebibytesMax = 256;
+    // 1.5 times the worst measurement in docs/benchmarks.md.
+    private const int GrowthMebibytesMax = 420;
     private const string Deployments = "/apis/apps/v1/namespaces/blue/deployments";
 
     // The tests of a class run in sequence, and most kinds share the search for the limits of a pod's spec.

@@ -5,6 +5,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 
+[Trait("Runs", "Alone")]
 public sealed class EarlyReplacementTests(ITestOutputHelper output)
 {
     private const string Pods = "/api/v1/namespaces/default/pods";

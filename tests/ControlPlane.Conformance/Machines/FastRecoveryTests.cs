@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Conformance.Machines;
 
+[Trait("Runs", "Alone")]
 public sealed class FastRecoveryTests(ITestOutputHelper output)
 {
     private const string Deployments = "/apis/apps/v1/namespaces/default/deployments";

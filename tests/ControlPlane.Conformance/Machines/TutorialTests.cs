@@ -5,6 +5,7 @@ using ControlPlane.Harness.Images;
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>Runs the introductory Kubernetes tutorials with kubectl and a real nginx on several hosts.</summary>
+[Trait("Runs", "Alone")]
 public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const string CountBackends = "for i in $(seq 30); do curl -sm 2 any; done | cut -d. -f1 | sort -u | wc -l";

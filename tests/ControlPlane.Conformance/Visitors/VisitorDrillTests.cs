@@ -5,6 +5,7 @@ using ControlPlane.Harness;
 namespace ControlPlane.Conformance.Visitors;
 
 /// <summary>Judges a cluster by what the visitors of its app see in the minute after one fault.</summary>
+[Trait("Runs", "Alone")]
 public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper output) : IClassFixture<VisitedCluster>
 {
     private const int Budget = 900;

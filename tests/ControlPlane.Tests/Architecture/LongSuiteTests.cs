@@ -14,15 +14,13 @@ public sealed class LongSuiteTests
     {
         var marked = (
             from path in Repository.Files("tests", ".cs")
-            from mark in Regex.Matches(
-                Repository.Read(path), @"Trait\(""Suite"", ""Long""\)\](\s*\[Trait\(""Part"", ""(?<part>.+?)""\))?")
-            select (Path: path, Part: mark.Groups["part"].Value)).ToList();
-        Assert.DoesNotContain(
-            marked, test => Parts.GetValueOrDefault(test.Part)?.Contains($"-trait Part={test.Part} ") != true);
+            from mark in Regex.Matches(Repository.Read(path),
+                @"Trait\(""Suite"", ""Long""\)\]?(\s*[\[.]\w*Trait\(""Part"", ""(?<part>.+?)""\))?")
+            select mark.Groups["part"].Value).ToList();
+        var selecting = Parts.Where(part => Regex.IsMatch(part.Value, $"(-trait Part=|--part ){part.Key} "));
 
         // A selection without tests would pass.
-        Assert.Equal(Parts.Where(part => part.Value.Contains("-trait Part=")).Select(part => part.Key).Order(),
-            marked.Select(test => test.Part).Distinct().Order());
+        Assert.Equal(selecting.Select(part => part.Key).Order(), marked.Distinct().Order());
     }
 
     [Fact]
@@ -38,7 +36,7 @@ public sealed class LongSuiteTests
     {
         using var scratch = new Scratch();
         var result = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null, ["-ec", """
-            git init -q; mkdir -p .ci/long.d src/a src/ab src/c tests; cp "$0" .ci/long
+            git init -q; mkdir -p .ci/long.d src/a src/ab src/c tests; cp "$0"/{long,common.sh} .ci
             for part in a ab c d; do echo "# covers: src/$part" >.ci/long.d/$part; done
             touch src/a/file src/ab/file; printf 'Trait("%s", "d")\n' Part >tests/file
             git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm first
@@ -46,7 +44,7 @@ public sealed class LongSuiteTests
             echo changed >src/a/file; .ci/long --list --changed HEAD
             touch src/c/new; echo >>tests/file; .ci/long --list --changed HEAD
             .ci/long --changed nothing
-            """, Path.Combine(Repository.Root, ".ci/long")]);
+            """, Path.Combine(Repository.Root, ".ci")]);
         Assert.Equal("0 passed, 0 failed\na\na c d", result.Output.Trim());
         Assert.Contains("\"nothing\" is not a commit", result.Error);
     }
@@ -57,14 +55,16 @@ public sealed class LongSuiteTests
         using var scratch = new Scratch();
         // Opening a FIFO blocks until its other end is opened.
         var result = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null, ["-ec", """
-            mkdir -p .ci/long.d bin; cp "$0" .ci/long; mkfifo fifo; echo : >bin/dotnet
+            mkdir -p .ci/long.d bin; cp "$0"/{long,common.sh} .ci; mkfifo fifo; echo : | tee bin/dotnet >.ci/install
             echo 'cat fifo' >.ci/long.d/a; echo 'echo hello >fifo; exit 255' >.ci/long.d/b; echo : >.ci/long.d/c
-            chmod +x .ci/long.d/* bin/dotnet
+            chmod +x .ci/long.d/* .ci/install bin/dotnet
             export PATH=$PWD/bin:$PATH CONTROLPLANE_TEST_BINARY=unused
             .ci/long --jobs 0 || .ci/long --jobs 2
-            """, Path.Combine(Repository.Root, ".ci/long")]);
+            """, Path.Combine(Repository.Root, ".ci")]);
         Assert.Contains("--jobs: \"0\" is not a number from 1 to 99", result.Error);
         Assert.Contains("a: hello", result.Output);
+        Assert.Contains("artifacts/long/b.log; to repeat it: .ci/long b", result.Output);
+        Assert.Equal("hello\n", File.ReadAllText(scratch["artifacts/long/a.log"]));
         Assert.Contains("2 passed, 1 failed: b", result.Output);
         Assert.Equal(1, result.ExitCode);
     }

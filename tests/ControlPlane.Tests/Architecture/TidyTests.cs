@@ -41,6 +41,22 @@ public sealed partial class TidyTests
     }
 
     [Fact]
+    public void Tests_of_time_and_memory_run_alone()
+    {
+        // It compares two peaks of the same processes, in .ci/long.
+        const string Exempt = "BackupDrillTests.Volumes.cs";
+        static IEnumerable<string> Unmarked(string project, string measurement, string mark) =>
+            from path in Repository.Files($"tests/ControlPlane.{project}", ".cs")
+            let text = Repository.Read(path)
+            where Regex.IsMatch(text, measurement) && !text.Contains(mark) && !path.EndsWith(Exempt)
+            select $"add {mark} to {path}";
+
+        Assert.Empty(Unmarked("Conformance",
+            @"(?s)(Stopwatch\.|VmHWM|ResidentBytes|ProcessorTime).*Assert\.InRange", """[Trait("Runs", "Alone")]"""));
+        Assert.Empty(Unmarked("Tests", @"GC\.GetTotalMemory\(", "[Collection(nameof(AloneInTheProcess))]"));
+    }
+
+    [Fact]
     public void Property_tests_are_seeded()
     {
         var unseeded = Repository.Files("tests", ".cs").Where(path => !path.EndsWith("/PropertyTest.cs")

@@ -7,10 +7,6 @@ using ControlPlane.Tests.Replica.Core;
 
 namespace ControlPlane.Tests.Replica;
 
-/// <summary>Runs without parallel tests, so that the process's live memory is the test's.</summary>
-[CollectionDefinition(nameof(AloneInTheProcess), DisableParallelization = true)]
-public sealed class AloneInTheProcess;
-
 /// <summary>
 /// Measures the live memory of whole members after a GC: replica core, log, store, history and lease tracking, without
 /// disks or sockets. The bounds are generous, and catch memory that grows with the writes instead of with the live

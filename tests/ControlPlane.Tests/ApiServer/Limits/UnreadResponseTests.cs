@@ -7,6 +7,7 @@ using Microsoft.Extensions.Time.Testing;
 namespace ControlPlane.Tests.ApiServer.Limits;
 
 /// <summary>Clients that request large responses and never read them.</summary>
+[Collection(nameof(AloneInTheProcess))]
 public sealed class UnreadResponseTests : IAsyncLifetime
 {
     private const int ObjectCount = 20;

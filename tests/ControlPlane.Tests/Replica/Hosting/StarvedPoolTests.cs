@@ -1,8 +1,7 @@
 namespace ControlPlane.Tests.Replica.Hosting;
 
 /// <summary>Runs alone, because it blocks the process's thread pool.</summary>
-[CollectionDefinition(nameof(StarvedPoolTests), DisableParallelization = true)]
-[Collection(nameof(StarvedPoolTests))]
+[Collection(nameof(AloneInTheProcess))]
 public sealed class StarvedPoolTests
 {
     [Fact(Explicit = true)]

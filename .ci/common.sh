@@ -1,0 +1,35 @@
+# What .ci/run, .ci/long and .ci/stress share. Source it in the root of the checkout.
+export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
+
+# Where .ci/install puts the programs that are not Debian's. Several checkouts can share one directory.
+tools=$(realpath -m "${CONTROLPLANE_TEST_TOOLS:-artifacts/tools}")
+
+install_tools() { .ci/install "$tools"; }
+
+use_tools() { export KUBE_BIN=${KUBE_BIN:-$tools/kubernetes/bin} PATH=$PATH:$tools/kubectl:$tools/linters/bin; }
+
+native_inputs_hash() {
+  {
+    dotnet --version
+    find src samples manifests Directory.* global.json .ci/publish-native \
+      \( -name bin -o -name obj \) -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
+  } | sha256sum
+}
+
+# Sets CONTROLPLANE_TEST_BINARY unless it is set. The binary is published again only if one of its inputs has changed.
+use_native() {
+  [ -z "${CONTROLPLANE_TEST_BINARY:-}" ] || return 0
+  local directory=$PWD/artifacts/native hash
+  hash=$(native_inputs_hash)
+  if [ -x "$directory/controlplane" ] && [ "$(cat "$directory/inputs.sha256" 2>/dev/null)" = "$hash" ]; then
+    echo "the native binary is up to date"
+  else
+    rm -rf "$directory"
+    .ci/publish-native "$directory" || return
+    .ci/notices src/ControlPlane/obj/project.assets.json >/dev/null || return
+    # Publishing has restored the projects for one runtime.
+    dotnet restore -v quiet || return
+    echo "$hash" >"$directory/inputs.sha256"
+  fi
+  export CONTROLPLANE_TEST_BINARY=$directory/controlplane
+}
