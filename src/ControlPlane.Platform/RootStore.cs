@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Runtime.InteropServices;
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -27,7 +26,7 @@ internal sealed partial class RootStore(Func<string[]> findPaths, TimeProvider t
     /// <param name="decide">Receives the final chain and errors. Without it, any error fails the handshake.</param>
     public RemoteCertificateValidationCallback CreateCallback(RemoteCertificateValidationCallback? decide)
     {
-        decide ??= RequireNoErrors;
+        decide ??= ServerValidation.RequireNoErrors;
         return (sender, presented, chain, errors) =>
         {
             if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors)
@@ -43,16 +42,6 @@ internal sealed partial class RootStore(Func<string[]> findPaths, TimeProvider t
             if (rebuilt.Build(certificate)) errors &= ~SslPolicyErrors.RemoteCertificateChainErrors;
             return decide(sender, certificate, rebuilt, errors);
         };
-    }
-
-    // If a callback returns false, the exception does not name the cause.
-    private static bool RequireNoErrors(object sender, X509Certificate? peer, X509Chain? chain, SslPolicyErrors errors)
-    {
-        if (errors == SslPolicyErrors.None) return true;
-        var cause = errors == SslPolicyErrors.RemoteCertificateChainErrors && chain is not null
-            ? $"errors in the certificate chain: {string.Join(", ", chain.ChainStatus.Select(fault => fault.Status))}"
-            : $"{errors}";
-        throw new AuthenticationException($"The remote certificate is invalid because of {cause}");
     }
 
     private X509Certificate2[] GetRoots()

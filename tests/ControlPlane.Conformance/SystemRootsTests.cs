@@ -115,6 +115,22 @@ public sealed class SystemRootsTests : IDisposable
     }
 
     [Fact]
+    public async Task An_S3_endpoint_may_omit_its_intermediate_certificate()
+    {
+        using var endpoint = new IncompleteChainServer();
+        await File.WriteAllTextAsync(_scratch["root.pem"], endpoint.RootPem);
+        var served = Task.WhenAll(
+            endpoint.ServeIntermediateAsync(), endpoint.ServeAsync("<ListBucketResult></ListBucketResult>"));
+
+        // .NET keeps a downloaded certificate in HOME.
+        var variables = Variables($"SSL_CERT_FILE=root.pem HOME={_scratch.DirectoryPath} NO_PROXY=127.0.0.1 "
+            + $"AWS_ENDPOINT_URL={endpoint.Url} AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b");
+        var list = await RunAsync(variables, "backup", "list", "s3://bucket");
+        Assert.True(list.ExitCode == 0, $"{list}");
+        await served.WaitAsync(Deadline);
+    }
+
+    [Fact]
     public async Task Spans_reach_a_collector_whose_CA_is_among_the_roots()
     {
         await using var backend = await FakeBackend.StartAsync();

@@ -160,7 +160,9 @@ internal sealed class S3Storage : IBackupStorage
     {
         public override HttpClient CreateHttpClient(IClientConfig clientConfig)
         {
-            var handler = HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.FromEnvironment);
+            var trust = ClientTls.TrustingSystemRoots();
+            trust.RemoteCertificateValidationCallback = ServerValidation.DownloadMissingIssuers;
+            var handler = HttpHandlers.Create(trust, ProxyPolicy.FromEnvironment);
             return new HttpClient(handler) { Timeout = clientConfig.Timeout ?? Timeout.InfiniteTimeSpan };
         }
     }
