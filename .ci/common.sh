@@ -6,7 +6,10 @@ tools=$(realpath -m "${CONTROLPLANE_TEST_TOOLS:-artifacts/tools}")
 
 install_tools() { .ci/install "$tools"; }
 
-use_tools() { export KUBE_BIN=${KUBE_BIN:-$tools/kubernetes/bin} PATH=$PATH:$tools/kubectl:$tools/linters/bin; }
+use_tools() {
+  export KUBE_BIN=${KUBE_BIN:-$tools/kubernetes/bin} PATH=$PATH:$tools/kubectl:$tools/linters/bin
+  export CONTROLPLANE_TEST_PACKAGES=$tools/nuget
+}
 
 native_inputs_hash() {
   {

@@ -32,6 +32,13 @@ jobs:
           key: native-${{ github.sha }}
           restore-keys: native-
       - run: .ci/run build
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs of the build
+          path: artifacts/logs
+          overwrite: true
+          retention-days: 14
       - run: .ci/build-archive pack artifacts/build.tar.gz
       - uses: actions/upload-artifact@v4
         with:
@@ -77,6 +84,10 @@ jobs:
           name: build
           path: artifacts
       - run: .ci/build-archive unpack artifacts/build.tar.gz
+      # The runner's kernel otherwise denies the user namespaces that the tests without root need.
+      - run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -f "$setting" ]; then echo 0 >"$setting"; fi
       - run: .ci/${{ matrix.command }}
       - if: always()
         uses: actions/upload-artifact@v4

@@ -14,8 +14,12 @@ public sealed class OwnDashboardTests
         await using var browser = ToolBrowser.Start(scratch);
         var samples = Path.Combine(Repository.Root, "samples");
         File.Copy(Path.Combine(samples, "dashboard-console", "watch-pods.cs"), scratch["watch-pods.cs"]);
+
+        // A sandbox reaches no registry, so .ci/install has restored the sample's packages into a directory.
+        var packages = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_PACKAGES");
+        string[] source = packages is null ? [] : [$"-p:RestoreSources={packages}", "-p:NuGetAudit=false"];
         var build = await BinaryProcess.RunAsync("dotnet", scratch.DirectoryPath, null,
-            ["build", "watch-pods.cs", "-o", "client", "--disable-build-servers"],
+            ["build", "watch-pods.cs", "-o", "client", "--disable-build-servers", .. source],
             TimeSpan.FromMinutes(3));
         Assert.True(build.ExitCode == 0, build.ToString());
 

@@ -1,5 +1,5 @@
 name: prepare
-description: Gives a job's Debian container the .NET SDK and micromamba. The scripts in .ci install the rest.
+description: Gives a job's Debian container the .NET SDK, Node.js and micromamba. The scripts in .ci install the rest.
 runs:
   using: composite
   steps:
@@ -9,6 +9,13 @@ runs:
     - uses: actions/setup-dotnet@v4
       with:
         global-json-file: global.json
+    # The image of the ASP.NET test is made of the host's files.
+    - run: ln -s "$DOTNET_ROOT/dotnet" /usr/bin/dotnet
+      shell: bash
+    # Debian 12's is too old for the npm clients.
+    - uses: actions/setup-node@v4
+      with:
+        node-version: 20
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none
