@@ -135,7 +135,11 @@ public sealed class SystemRootsTests : IDisposable
     {
         await using var backend = await FakeBackend.StartAsync();
         var exported = new TaskCompletionSource();
-        backend.Routes["/v1/traces"] = _ => Task.FromResult(exported.TrySetResult());
+        backend.Routes["/v1/traces"] = _ =>
+        {
+            exported.TrySetResult();
+            return Task.CompletedTask;
+        };
         var variables = Variables($"SSL_CERT_FILE=user-roots/ca.pem OTEL_EXPORTER_OTLP_ENDPOINT={backend.Address} "
             + "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf OTEL_BSP_SCHEDULE_DELAY=200");
         await using var server = BinaryProcess.Start(BinaryProcess.BinaryPath, _scratch.DirectoryPath, variables,

@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Cli;
 using ControlPlane.Client;
-using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Doctor;
 using ControlPlane.Health.Surveys;

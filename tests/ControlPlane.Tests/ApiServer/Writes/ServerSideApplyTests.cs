@@ -12,7 +12,6 @@ using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Commands;
 using ControlPlane.Tests.ApiServer.Authorization;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
