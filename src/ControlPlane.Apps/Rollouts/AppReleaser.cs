@@ -11,7 +11,6 @@ using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 using ControlPlane.Platform;
