@@ -32,8 +32,9 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
     // Only a gang waits for services to move, and only until its first stall.
     private bool Includes(ScheduledPod pod)
     {
-        if (pod.IsTerminating) return false;
+        // Termination can be endless too: a grace period has no upper bound, and a pod on a lost node never exits.
         if (pod.AssignedAt <= outlastedAt) return true;
+        if (pod.IsTerminating) return false;
         if (state.HasLastingReservations && pod.IsService && (!isForGang || outlastedAt is not null)) return true;
         if (!pod.IsService || pod.Pod.As<Pod>().Metadata.ControllerRef is not { } owner) return false;
         return !isForGang || owner.Kind == "DaemonSet";

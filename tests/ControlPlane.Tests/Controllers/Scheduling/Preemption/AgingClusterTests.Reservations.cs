@@ -100,4 +100,27 @@ public sealed partial class AgingClusterTests
         cluster.Add(BacklogCluster.JobOf("large", "q1", gpus: 7));
         Assert.True(await backlogs.RunAsync(TimeSpan.FromHours(3), until: "large"));
     }
+
+    [Fact]
+    public async Task A_pod_that_never_finishes_terminating_stalls_a_reservation_only_once()
+    {
+        using var cluster = new SteppedCluster();
+        cluster.Enable("lasting-reservations");
+        cluster.AddNode("n", cpu: 32, gpus: NodeGpus);
+        cluster.AddQueue("q0");
+        cluster.Add(BacklogCluster.JobOf("stuck", "q0", gpus: 1), node: "n");
+        cluster.Api.Delete(SteppedCluster.KeyOf(Assert.Single(cluster.Pods)));
+        Assert.Single(cluster.Terminating);
+        cluster.AddGang(BacklogCluster.JobOf("large", "q0", NodeGpus / 2), 2);
+        await cluster.StepAsync();
+        Assert.Equal(2, cluster.State.Reserving.Count);
+
+        cluster.Time.Advance(TimeSpan.FromMinutes(5));
+        await cluster.StepAsync();
+        Assert.Empty(cluster.State.Reserving);
+
+        cluster.Remove(Assert.Single(cluster.Terminating));
+        await cluster.StepAsync();
+        Assert.Equal(2, cluster.Running("large").Count);
+    }
 }
