@@ -55,8 +55,11 @@ internal sealed class ServerHost : IAsyncDisposable
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
             path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
-        SchedulingLoop NewScheduler(ControllerContext context) =>
-            new(context) { UsageHalfLife = settings.Get(ServerFlags.UsageHalfLife) };
+        SchedulingLoop NewScheduler(ControllerContext context) => new(context)
+        {
+            UsageHalfLife = settings.Get(ServerFlags.UsageHalfLife),
+            VersionFloor = () => opened.Member?.VersionFloor ?? VersionLevel.Current,
+        };
         List<Func<ControllerContext, IController>> others = [NewScheduler, NewPluginHost];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         var surveys = new SurveyMonitor(stop => OwnSurvey.ReadAsync(Url, identity, stop), TimeProvider.System);

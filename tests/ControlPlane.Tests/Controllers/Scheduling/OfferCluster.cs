@@ -31,8 +31,10 @@ internal sealed class OfferCluster : IAsyncDisposable
     public void Start(params Func<ControllerContext, IController>[] others)
     {
         var log = new LineLogger(_ => { }, error => _failure ??= error);
+        SchedulingLoop NewScheduler(ControllerContext context) =>
+            new(context) { VersionFloor = () => Api.VersionFloor };
         var runtime = new ControllerManager(
-            Api, context => [new SchedulingLoop(context), .. others.Select(make => make(context))], _clock, log);
+            Api, context => [NewScheduler(context), .. others.Select(make => make(context))], _clock, log);
         _running = runtime.RunAsync((_stop = new()).Token);
     }
 

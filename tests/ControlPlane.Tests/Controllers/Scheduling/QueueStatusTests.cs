@@ -37,9 +37,12 @@ public sealed class QueueStatusTests : IAsyncDisposable
         await _cluster.UntilAsync(() => StatusOf("a", "pastUsage", "average", "cpu") != "", "a's past usage");
     }
 
-    [Fact]
-    public async Task Below_level_6_the_usage_orders_turns_and_is_not_stored()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Below_floor_6_the_usage_orders_turns_and_is_not_stored(bool isLevelEnabled)
     {
+        _cluster.SetFeature("version-level-6", isLevelEnabled);
         _cluster.Api.VersionFloor = 5;
         _cluster.AddPod("first", 1, "a");
         _cluster.IsClockRunning = true;
