@@ -20,6 +20,7 @@ internal static class SharedSettings
             (ServerFlags.Quota, $"{settings.FindValue(ServerFlags.Quota)}"),
             (ServerFlags.RegistryQuota, $"{settings.Get(ServerFlags.RegistryQuota)}"),
             (ServerFlags.RegistryNamespaceQuota, $"{settings.FindValue(ServerFlags.RegistryNamespaceQuota)}"),
+            (ServerFlags.UsageHalfLife, $"{settings.Get(ServerFlags.UsageHalfLife)}"),
         ];
         var rows = hasBackupSetup ? general : [.. general, .. OfBackups(settings)];
         return rows.Select(row => (row.Flag.Name, ChecksumOf(row.Value)));
