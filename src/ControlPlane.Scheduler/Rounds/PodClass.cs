@@ -83,19 +83,27 @@ public sealed class PodClass
     {
         var version = table.CapacityVersion + (IsRevocable ? table.RevocableVersion : 0);
         if (_possible.Capacity == version) return _possible.FitsEmptyNode;
+        var isPossible = FitsBeside(table, static (_, _) => 0);
+        _possible = (version, isPossible);
+        return isPossible;
+    }
+
+    /// <summary>Returns whether such a pod would fit on some node if only some amounts were in use there.</summary>
+    /// <param name="usedOn">Returns that amount for a row and a resource.</param>
+    public bool FitsBeside(NodeTable table, Func<int, int, long> usedOn)
+    {
         var rows = EligibleRows(table);
-        var isPossible = false;
-        for (var row = 0; row < table.RowCount && !isPossible; row++)
+        var fits = false;
+        for (var row = 0; row < table.RowCount && !fits; row++)
         {
-            isPossible = RowBits.Has(rows, row);
+            fits = RowBits.Has(rows, row);
             foreach (var (resource, amount) in Dimensions)
             {
-                isPossible = isPossible && table.AllocatableOf(row, resource) >= amount;
+                fits = fits && table.AllocatableOf(row, resource) - usedOn(row, resource) >= amount;
             }
         }
 
-        _possible = (version, isPossible);
-        return isPossible;
+        return fits;
     }
 
     /// <summary>Returns whether some node can take such a pod now. If none can, marks the class as such.</summary>

@@ -1,5 +1,4 @@
 using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.State;
 
@@ -8,11 +7,14 @@ internal sealed class UsageMeter(ClusterState state)
 {
     public static readonly TimeSpan DefaultHalfLife = TimeSpan.FromHours(24);
 
+    // Limiting the credit visits every pending pod. In between, an idle queue gains at most 5% more than its bound.
+    private const int LimitsPerHalfLife = 500;
+
     // A sample visits every queue, and a busy loop runs thousands of rounds a second.
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
 
-    private readonly HashSet<(QueueNode Queue, int Resource)> _waiting = [];
     private TimeSpan? _sampledAt;
+    private TimeSpan? _limitedAt;
 
     public TimeSpan HalfLife { get; set; } = DefaultHalfLife;
 
@@ -42,39 +44,8 @@ internal sealed class UsageMeter(ClusterState state)
             }
         }
 
-        FindWaiting();
-        tree.Past.LimitCredit(_waiting);
-    }
-
-    private void FindWaiting()
-    {
-        _waiting.Clear();
-        foreach (var queue in state.Queues.All)
-        {
-            foreach (var wanted in queue.Classes.Keys) AddIfPossible(queue.Node, wanted);
-        }
-
-        foreach (var framework in state.Frameworks.All.Where(framework => framework.WantedCount > 0))
-        {
-            AddIfPossible(state.Queues.Of(framework.Name.Namespace!).Node, framework.Unit);
-        }
-
-        foreach (var pod in state.Reserving) Add(pod.Queue.Node, pod.Class);
-    }
-
-    // A turn would not help a pod that fits no node, or that a limit holds back.
-    private void AddIfPossible(QueueNode? queue, PodClass wanted)
-    {
-        if (queue is null || state.Queues.Tree.FindExceededLimit(queue, wanted.Requests) is not null) return;
-        if (wanted.FitsEmptyNode(state.Nodes)) Add(queue, wanted);
-    }
-
-    private void Add(QueueNode? queue, PodClass wanted)
-    {
-        foreach (var (resource, amount) in wanted.Requests)
-        {
-            var node = amount > 0 ? queue : null;
-            while (node is not null && _waiting.Add((node, resource))) node = node.Parent;
-        }
+        if (uptime - _limitedAt < HalfLife / LimitsPerHalfLife) return;
+        _limitedAt = uptime;
+        tree.Past.LimitCredit(WaitingQueues.In(state));
     }
 }

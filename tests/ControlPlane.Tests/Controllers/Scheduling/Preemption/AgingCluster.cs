@@ -18,6 +18,10 @@ internal enum Ghosts
 /// <summary>A random cluster that ages through random events, and is checked whenever it is at rest.</summary>
 internal sealed class AgingCluster : IDisposable
 {
+    public const string UnsatisfiableAffinity =
+        "'affinity':{'podAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
+        + "[{'topologyKey':'host','labelSelector':{'matchLabels':{'app':'none'}}}]}}";
+
     private const int EventCount = 14;
 
     private static readonly string[] Tiers = ["production", "standard", "preemptible"];
@@ -144,12 +148,7 @@ internal sealed class AgingCluster : IDisposable
         var ghost = new App("", queue.Name) { PriorityClass = "high" };
         _cluster.Add(ghost with { Name = $"ghost-far-{queue.Name}", Selector = ("zone", "none") }, 3);
         _cluster.Add(ghost with { Name = $"ghost-gpu-{queue.Name}", Gpus = 3 }, 3);
-        _cluster.Add(ghost with
-        {
-            Name = $"ghost-lonely-{queue.Name}",
-            More = "'affinity':{'podAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
-                + "[{'topologyKey':'host','labelSelector':{'matchLabels':{'app':'none'}}}]}}",
-        }, 3);
+        _cluster.Add(ghost with { Name = $"ghost-lonely-{queue.Name}", More = UnsatisfiableAffinity }, 3);
         _cluster.AddGang(ghost with { Name = $"ghost-gang-{queue.Name}", Cpu = 5 }, 2, topology: "host");
     }
 

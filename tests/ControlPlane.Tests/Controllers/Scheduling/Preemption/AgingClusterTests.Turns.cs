@@ -101,6 +101,34 @@ public sealed partial class AgingClusterTests
         Assert.InRange(backlogs.GpuHoursOf(queue), 4, 5);
     }
 
+    [Theory]
+    [InlineData("incomplete gang", "q1")]
+    [InlineData("incomplete gang", "q2")]
+    [InlineData("large gang", "q1")]
+    [InlineData("affinity", "q1")]
+    [InlineData("service", "q1")]
+    public async Task A_pod_that_cannot_start_saves_up_no_turns_for_any_queue(string obstacle, string queue)
+    {
+        using var backlogs = TwoQueues(gpus: 1, weight: 1);
+        var cluster = backlogs.Cluster;
+        cluster.AddQueue("q2");
+        var ghost = BacklogCluster.JobOf("ghost", "q1", gpus: 1);
+        if (obstacle is "incomplete gang" or "large gang") cluster.AddGang(ghost, 2);
+        if (obstacle == "incomplete gang") cluster.Remove(cluster.Pods[0]);
+        if (obstacle == "affinity") cluster.Add(ghost with { More = AgingCluster.UnsatisfiableAffinity });
+        if (obstacle == "service")
+        {
+            cluster.Add(new("web", "q0", Cpu: 8) { IsOwned = true }, node: "n");
+            cluster.Add(ghost with { Cpu = 20 });
+        }
+
+        AddBacklogs(backlogs, "q0");
+        await backlogs.RunAsync(TimeSpan.FromHours(12));
+        AddBacklogs(backlogs, queue);
+        await backlogs.RunAsync(TimeSpan.FromHours(8));
+        Assert.InRange(backlogs.GpuHoursOf(queue), 4, 5);
+    }
+
     [Fact]
     public async Task Turns_survive_an_election_before_each_of_them()
     {
