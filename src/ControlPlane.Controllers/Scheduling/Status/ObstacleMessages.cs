@@ -9,6 +9,10 @@ namespace ControlPlane.Controllers.Scheduling.Status;
 /// <summary>Explains why nothing is preempted for pending pods. Valid until the state changes.</summary>
 internal sealed class ObstacleMessages(ClusterState state)
 {
+    private const string TurnText =
+        "Nothing is preempted: the pods in its way have no lower priority, or fair sharing protects them. "
+        + "It waits for its turn: as pods finish, the queue that has used less goes first.";
+
     // By queue, the ReplicaSets that run pods, by namespace and Deployment.
     private readonly Dictionary<PodQueue, ILookup<(string?, string), string>> _replicaSets = [];
     private readonly TurnMessages _turns = new(state);
@@ -22,7 +26,14 @@ internal sealed class ObstacleMessages(ClusterState state)
         if (state.Searches.Of(pod) is not { Obstacle: { } obstacle } record) return null;
         // The limit itself is the cause, unless something protects the pods under it.
         var isLimited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is not null;
-        if (isLimited && obstacle < Obstacle.Policy) return null;
+        if (obstacle == Obstacle.None || (isLimited && obstacle < Obstacle.Policy)) return null;
+        var rollout = IsRollingOut(pod) ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
+        // Each turn swaps the obstacles of two queues, and every new text would be a write.
+        if (_turns.WaitsForTurn(pod, obstacle))
+        {
+            return new(TurnText, $"Wait, or add capacity. Its priority counts only within its queue.{rollout}");
+        }
+
         var queue = $"queue \"{pod.Queue.Name}\"";
         var (cause, cure) = obstacle switch
         {
@@ -46,9 +57,8 @@ internal sealed class ObstacleMessages(ClusterState state)
             cause += $", and the guarantee covers no more {state.Nodes.ResourceName(resource)}";
         }
 
-        var rollout = IsRollingOut(pod) ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
-        var turn = obstacle == Obstacle.Share ? $" {_turns.Of(pod.Queue)}" : "";
-        return new($"Nothing is preempted: {cause}.{turn}", $"{cure}.{rollout}");
+        var exclusion = obstacle == Obstacle.Share && _turns.ExclusionOf(pod.Queue) is { } why ? $" {why}" : "";
+        return new($"Nothing is preempted: {cause}.{exclusion}", $"{cure}.{rollout}");
     }
 
     /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>

@@ -1,4 +1,5 @@
 using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
@@ -6,8 +7,9 @@ namespace ControlPlane.Controllers.Scheduling.Status;
 /// <summary>Explains when a pod starts that may not preempt an equal queue. Valid until the state changes.</summary>
 internal sealed class TurnMessages(ClusterState state)
 {
-    private readonly Dictionary<PodQueue, string> _messages = [];
+    private readonly Dictionary<PodQueue, string?> _exclusions = [];
     private readonly Dictionary<QueueNode, Dictionary<int, Int128>> _services = [];
+    private readonly ServiceLoad _load = new(state);
 
     // The first pod of each queue that other pods keep waiting.
     private List<ScheduledPod> Rivals => field ??=
@@ -17,21 +19,32 @@ internal sealed class TurnMessages(ClusterState state)
             .OfType<ScheduledPod>(),
     ];
 
-    /// <summary>Returns a sentence that does not change with each turn, since every change is a write.</summary>
-    public string Of(PodQueue queue)
+    /// <summary>Returns whether a pod takes turns with an equal queue, whichever of the two runs pods now.</summary>
+    public bool WaitsForTurn(ScheduledPod pod, Obstacle obstacle)
     {
-        if (_messages.TryGetValue(queue, out var known)) return known;
-        foreach (var rival in Rivals.Where(pod => pod.Queue != queue && pod.Queue.Node!.Tier == queue.Node!.Tier))
+        var hasRival = obstacle == Obstacle.Share || (obstacle == Obstacle.Priority
+            && RivalsOf(pod.Queue).Any(rival => state.Searches.Of(rival)?.Obstacle >= Obstacle.Share));
+        return hasRival && ExclusionOf(pod.Queue) is null && _load.LeavesCapacityFor(pod.Class);
+    }
+
+    /// <summary>Returns a sentence on why a queue gets no turn, or null if it does.</summary>
+    public string? ExclusionOf(PodQueue queue)
+    {
+        if (_exclusions.TryGetValue(queue, out var known)) return known;
+        foreach (var rival in RivalsOf(queue))
         {
             var (side, rivalSide) = queue.Node!.SidesWith(rival.Queue.Node!);
             var share = state.Queues.Tree.DominantShareOf(ServicesOf(side)) / side.Settings.Weight;
             if (share == 0 || share < ShareWith(rivalSide, rival) / rivalSide.Settings.Weight) continue;
-            return _messages[queue] = $"It gets no turn while the services of queue \"{side.Name}\" alone use a "
+            return _exclusions[queue] = $"It gets no turn while the services of queue \"{side.Name}\" alone use a "
                 + $"larger share than queue \"{rivalSide.Name}\" would with its next pod.";
         }
 
-        return _messages[queue] = "It waits for its turn: as pods finish, the queue that has used less goes first.";
+        return _exclusions[queue] = null;
     }
+
+    private IEnumerable<ScheduledPod> RivalsOf(PodQueue queue) =>
+        Rivals.Where(pod => pod.Queue != queue && pod.Queue.Node!.Tier == queue.Node!.Tier);
 
     // The share of a rival once its pod has started, in place of one that has finished.
     private double ShareWith(QueueNode side, ScheduledPod pod)

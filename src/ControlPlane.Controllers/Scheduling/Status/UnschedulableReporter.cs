@@ -39,6 +39,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         var hasMore = false;
         var due = new List<(ScheduledPod Pod, string Message)>();
         var obstacles = new ObstacleMessages(state);
+        var fronts = new BacklogFronts(state);
         var reserved = state.Gangs.All.SelectMany(gang => gang.Reserved).Union(state.Reserving);
         foreach (var pod in state.Waiting.Concat(reserved))
         {
@@ -53,10 +54,10 @@ internal sealed class UnschedulableReporter(ControllerContext context)
                 continue;
             }
 
-            var reason = PendingReason.Of(state, pod, _explanations, obstacles);
-            // A message written by a previous leader includes the advice, so compare by prefix.
-            var isNew = pod.Reported != reason.Text && (pod.ReportedAt != default
-                || pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true);
+            var isBehind = fronts.IsBehind(pod);
+            var reason = PendingReason.Of(state, pod, _explanations, isBehind ? null : obstacles);
+            if (isBehind) reason = reason with { Text = $"{reason.Text} {BacklogFronts.Note}" };
+            var isNew = IsNew(pod, reason, isBehind);
             pod.Reported = reason.Text;
             pod.ReportedAt = now;
             pod.ReportedVersion = state.Version;
@@ -81,6 +82,14 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         if (pod.Reported is null) return true;
         var isStale = now - pod.ReportedAt >= Interval && pod.ReportedVersion != state.Version;
         return (isStale || pod.IsReportProvisional) && !state.Searches.AwaitsSearch(pod);
+    }
+
+    private static bool IsNew(ScheduledPod pod, PendingReason reason, bool isBehind)
+    {
+        if (pod.Reported?.Contains(BacklogFronts.Note, StringComparison.Ordinal) == true) return !isBehind;
+        if (pod.ReportedAt != default) return pod.Reported != reason.Text;
+        // A message written by a previous leader includes the advice, so compare by prefix.
+        return pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true;
     }
 
     private static bool HasLostNomination(ScheduledPod pod) => (pod.NodeName is null || pod.IsReserving)
