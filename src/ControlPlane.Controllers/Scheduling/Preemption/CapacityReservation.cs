@@ -137,7 +137,8 @@ internal sealed class CapacityReservation(TimeProvider time)
     private static bool TryReserve(ClusterState state, ScheduledPod first, LastingPods lasting)
     {
         if (PodsOf(state, first) is not var (pods, shape)) return false;
-        var places = GangReservationPlanner.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), shape, lasting.On);
+        var classes = pods.ConvertAll(pod => pod.Class);
+        var places = GangReservationPlanner.Choose(state.Nodes, classes, shape, lasting.On, lasting.PodsOn);
         if (places.IsEmpty) return false;
         var requested = PreemptionPass.RequestsOf(places.Select(place => pods[place.Pod]));
         for (var queue = first.Queue.Node; queue is not null; queue = queue.Parent)

@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling.Preemption;
 
@@ -18,10 +19,14 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
     public long On(int row, int resource)
     {
         if (_onNode.TryGetValue((row, resource), out var known)) return known;
-        return _onNode[(row, resource)] = state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
-            .Where(pod => pod.Phase == SchedulingPhase.Nominated || Includes(pod))
-            .Sum(pod => NodeTable.AmountOf(pod.Class.Requests, resource));
+        return _onNode[(row, resource)] = PodsOn(row).Sum(pod => NodeTable.AmountOf(pod.Class.Requests, resource));
     }
+
+    /// <summary>Returns those on a node, with their GPUs.</summary>
+    public IEnumerable<(PodClass Class, GpuSet Gpus)> PodsOn(int row) =>
+        state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
+            .Where(pod => pod.Phase == SchedulingPhase.Nominated || Includes(pod))
+            .Select(pod => (pod.Class, pod.Gpus));
 
     /// <summary>Returns how much of a queue's limit will not become free.</summary>
     public double Under(QueueNode limited, int resource) => !state.HasLastingReservations ? 0

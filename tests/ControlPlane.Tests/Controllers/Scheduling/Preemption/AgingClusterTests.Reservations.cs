@@ -123,4 +123,23 @@ public sealed partial class AgingClusterTests
         await cluster.StepAsync();
         Assert.Equal(2, cluster.Running("large").Count);
     }
+
+    [Theory]
+    [InlineData(0, 4, 600)]
+    [InlineData(3, 2, 500)]
+    public async Task A_gang_does_not_keep_reserving_gpus_that_fit_only_its_sum(int endlessCount, int size, int milli)
+    {
+        using var cluster = new SteppedCluster();
+        cluster.Enable("lasting-reservations");
+        cluster.AddNode("n", cpu: 32, gpus: 3);
+        cluster.AddQueue("q0");
+        cluster.Add(BacklogCluster.JobOf("endless", "q0", gpus: 0) with { GpuMilli = 600 }, endlessCount, "n");
+        cluster.AddGang(BacklogCluster.JobOf("gang", "q0", gpus: 0) with { GpuMilli = milli }, size);
+        await cluster.StepAsync();
+        Assert.Equal(endlessCount > 0, cluster.State.Reserving.Count > 0);
+
+        cluster.Time.Advance(TimeSpan.FromMinutes(5));
+        await cluster.StepAsync();
+        Assert.Equal((0, size), (cluster.State.Reserving.Count, cluster.Pending("gang").Count));
+    }
 }

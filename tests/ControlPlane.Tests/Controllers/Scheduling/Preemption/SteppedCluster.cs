@@ -27,6 +27,9 @@ internal sealed record App(string Name, string Namespace, int Cpu = 1, int Memor
 {
     public string? PriorityClass { get; init; }
 
+    /// <summary>A fraction of one GPU, in thousandths.</summary>
+    public int GpuMilli { get; init; }
+
     /// <summary>A label and its value.</summary>
     public (string Key, string Value)? Selector { get; init; }
 
@@ -44,6 +47,7 @@ internal sealed record App(string Name, string Namespace, int Cpu = 1, int Memor
     public JsonObject PodDocument(string name)
     {
         var gpus = Gpus == 0 ? "" : $",'nvidia.com/gpu':'{Gpus}'";
+        if (GpuMilli > 0) gpus += $",'controlplane.dev/gpu-milli':'{GpuMilli}'";
         var spec = "'containers':[{'name':'c','image':'i','resources':{'limits':"
             + $"{{'cpu':'{Cpu}','memory':'{MemoryGi}Gi'{gpus}}}}}}}]";
         if (PriorityClass is not null) spec += $",'priorityClassName':'{PriorityClass}'";
