@@ -51,7 +51,7 @@ internal sealed class CapacityReservation(TimeProvider time)
         _failedAt = state.SearchVersion;
         var line = new ReservationLine(state);
         var candidates = line.Candidates(pod => !_failed.Contains(SearchLog.KeyOf(pod))
-            && (holder is null || TakesOver(state, pod, holder)));
+            && (holder is null || TakesOver(state, pod, holder) || Interrupts(pod, holder)));
         var lastingPods = new Dictionary<(bool IsForGang, long? OutlastedAt), LastingPods>();
         foreach (var pod in line.InOrder(candidates, PlaceOf))
         {
@@ -106,6 +106,17 @@ internal sealed class CapacityReservation(TimeProvider time)
 
         _attempt = null;
         LiftedNominations.Of(state, state.Reserving);
+    }
+
+    /// <summary>
+    /// Returns whether a pod of another queue replaces a reservation that has gone without progress for the first
+    /// timeout. One that has stalled as often does not, or two would interrupt each other before either could start.
+    /// </summary>
+    private bool Interrupts(ScheduledPod pod, ScheduledPod holder)
+    {
+        if (_attempt is not { } attempt || time.GetElapsedTime(attempt.ProgressAt) < ReservationTimeout) return false;
+        if (pod.Queue == holder.Queue || pod.Queue.Node!.Tier > holder.Queue.Node?.Tier) return false;
+        return _stalls.Of(ReservationStalls.KeyOf(pod)).Timeout < _stalls.Of(attempt.Key).Timeout;
     }
 
     // A pod whose reservation has expired goes behind the others, until one of them has started.

@@ -142,4 +142,46 @@ public sealed partial class AgingClusterTests
         await cluster.StepAsync();
         Assert.Equal((0, size), (cluster.State.Reserving.Count, cluster.Pending("gang").Count));
     }
+
+    [Fact]
+    public async Task A_team_that_replaces_its_endless_pod_keeps_another_from_reserving_for_five_minutes_at_most()
+    {
+        using var cluster = new SteppedCluster();
+        cluster.Enable("lasting-reservations");
+        foreach (var name in (string[])["q0", "q1"])
+        {
+            cluster.AddQueue(name);
+            cluster.AddNode(name, cpu: 32, gpus: NodeGpus);
+            cluster.Add(JobOn(name, $"endless-{name}", gpus: 1), node: name);
+        }
+
+        cluster.AddGang(JobOn("q0", "stuck", NodeGpus / 2), 2);
+        await cluster.StepAsync();
+        foreach (var minutes in (int[])[5, 20])
+        {
+            Assert.Null(await HolderAfterAsync(minutes));
+            var endless = Assert.Single(cluster.Running("endless-q0"));
+            cluster.Remove(endless);
+            cluster.Add(cluster.AppOf(endless), node: "q0");
+            Assert.Equal("q0", await HolderAfterAsync(0));
+        }
+
+        cluster.AddGang(JobOn("q1", "large", NodeGpus / 2), 2);
+        Assert.Equal("q0", await HolderAfterAsync(4));
+        Assert.Equal("q1", await HolderAfterAsync(1));
+        Assert.Equal("q1", await HolderAfterAsync(4));
+        cluster.Remove(Assert.Single(cluster.Running("endless-q1")));
+        await cluster.StepAsync();
+        Assert.Equal(2, cluster.Running("large").Count);
+
+        static App JobOn(string queue, string name, int gpus) =>
+            BacklogCluster.JobOf(name, queue, gpus) with { Selector = ("host", queue) };
+
+        async Task<string?> HolderAfterAsync(int minutes)
+        {
+            cluster.Time.Advance(TimeSpan.FromMinutes(minutes));
+            await cluster.StepAsync();
+            return cluster.State.Reserving.FirstOrDefault()?.Queue.Name;
+        }
+    }
 }
