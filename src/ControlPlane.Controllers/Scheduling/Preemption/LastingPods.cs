@@ -14,6 +14,7 @@ namespace ControlPlane.Controllers.Scheduling.Preemption;
 internal sealed class LastingPods(ClusterState state, bool isForGang, long? outlastedAt)
 {
     private readonly Dictionary<(int Row, int Resource), long> _onNode = [];
+    private readonly Dictionary<(QueueNode Queue, int Resource), double> _underLimit = [];
 
     /// <summary>Returns how much of a node's resource will not become free.</summary>
     public long On(int row, int resource)
@@ -29,10 +30,14 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
             .Select(pod => (pod.Class, pod.Gpus));
 
     /// <summary>Returns how much of a queue's limit will not become free.</summary>
-    public double Under(QueueNode limited, int resource) => !state.HasLastingReservations ? 0
-        : state.Queues.All.Where(queue => limited.Contains(queue.Node)).SelectMany(queue => queue.Assigned)
-            .Where(Includes)
+    public double Under(QueueNode limited, int resource)
+    {
+        if (!state.HasLastingReservations) return 0;
+        if (_underLimit.TryGetValue((limited, resource), out var known)) return known;
+        return _underLimit[(limited, resource)] = state.Queues.All.Where(queue => limited.Contains(queue.Node))
+            .SelectMany(queue => queue.Assigned).Where(Includes)
             .Sum(pod => (double)NodeTable.AmountOf((pod.Class.Regular ?? pod.Class).Requests, resource));
+    }
 
     // Only a gang waits for services to move, and only until its first stall.
     private bool Includes(ScheduledPod pod)
