@@ -73,19 +73,23 @@ internal sealed class ReservationLine(ClusterState state)
     {
         var placed = placement.Pod;
         var isWhileWaiting = placement.Sequence > state.Searches.Of(pod)?.WaitingSince;
-        if (!isWhileWaiting || !pod.Class.IsAdmittedBy(state.Nodes, placement.Row)) return false;
+        if (!isWhileWaiting || !IsInWayOf(placement, pod)) return false;
         var isGang = pod.Gang?.StartsWith is not null;
-        if (!isGang && state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is not null)
-        {
-            return false;
-        }
-
         var tookPart = pod.Class.Requests.Any(request => request.Resource != NodeTable.PodsResource
             && NodeTable.AmountOf(placed.Class.Requests, request.Resource) is var taken and > 0
             && request.Amount > (isGang ? 0 : taken));
         if (!tookPart) return false;
         if (placed.Queue == pod.Queue) return ScheduledPod.QueueOrder.Compare(pod, placed) < 0;
         return pod.Queue.Node!.Tier != placed.Queue.Node!.Tier || CompareTurns(pod, placed) <= 0;
+    }
+
+    // A pod that a limit holds back competes with the pods under that limit, on any node, and with no others.
+    private bool IsInWayOf(PodPlacement placement, ScheduledPod pod)
+    {
+        var limited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests)?.Queue;
+        if (state.HasLastingReservations && limited?.Contains(placement.Pod.Queue.Node) == true) return true;
+        var isGang = pod.Gang?.StartsWith is not null;
+        return (isGang || limited is null) && pod.Class.IsAdmittedBy(state.Nodes, placement.Row);
     }
 
     private int CompareTurns(ScheduledPod left, ScheduledPod right) =>

@@ -38,6 +38,12 @@ internal sealed record PendingReason(string Text, string Advice)
             return Of(state, pod.Gang, gang);
         }
 
+        if (pod.IsReserving && state.Queues.Tree.FindOverLimit(queue, pod.Class.Requests) is { } full)
+        {
+            return new($"it would exceed the limit of queue \"{full.Name}\".",
+                "It starts once enough pods under the limit finish.");
+        }
+
         if (pod.IsReserving)
         {
             return new("no node has enough free capacity.", $"It is reserved on {pod.NodeName} as it becomes free.");

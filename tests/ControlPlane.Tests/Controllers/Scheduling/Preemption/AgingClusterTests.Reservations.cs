@@ -184,4 +184,19 @@ public sealed partial class AgingClusterTests
             return cluster.State.Reserving.FirstOrDefault()?.Queue.Name;
         }
     }
+
+    [Fact]
+    public async Task A_single_pod_reserves_under_its_queues_limit()
+    {
+        using var backlogs = new BacklogCluster((int)PropertyTest.Seed);
+        var cluster = backlogs.Cluster;
+        cluster.Enable("lasting-reservations");
+        cluster.AddNode("n", cpu: 32, gpus: 2 * NodeGpus);
+        cluster.AddQueue("q0", $"'limit':{{'nvidia.com/gpu':'{NodeGpus}'}}");
+        AddBacklogs(backlogs, "q0");
+        await backlogs.RunAsync(HalfHour);
+        cluster.Add(BacklogCluster.JobOf("large", "q0", NodeGpus));
+        Assert.True(await backlogs.RunAsync(7 * HalfHour, until: "large"));
+        Assert.Empty(cluster.Running("q0"));
+    }
 }
