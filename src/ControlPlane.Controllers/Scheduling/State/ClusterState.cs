@@ -64,6 +64,7 @@ internal sealed class ClusterState
         StoredUsage = new(this);
         _packing = new(Nodes);
         _placer = new(this, _packing);
+        Promotion = new(this, _placer);
         _notRunning = new(Queues);
         _podNominations = new(this, _placer);
     }
@@ -118,6 +119,8 @@ internal sealed class ClusterState
     public long LastAssignedAt => _lastArrival;
 
     public RevocablePool Revocable { get; }
+
+    public BorrowerPromotion Promotion { get; }
 
     public UsageMeter Usage { get; }
 

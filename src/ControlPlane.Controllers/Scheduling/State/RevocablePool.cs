@@ -30,6 +30,7 @@ internal sealed class RevocablePool(ClusterState state)
     public void SetReport(string nodeName, RevocableCapacity? report)
     {
         OnPodChanged(nodeName);
+        state.Promotion.OnReport(nodeName);
         if (report is not null) _reports[nodeName] = report;
         else if (_reports.Remove(nodeName)) state.Nodes.SetRevocable(state.Nodes.RowOf(nodeName), null);
     }
@@ -46,35 +47,22 @@ internal sealed class RevocablePool(ClusterState state)
     }
 
     /// <summary>
-    /// Takes back the placements that would displace a borrower of the same queue and no lower priority, and gives
-    /// their capacity to the borrowers.
+    /// Returns the borrowers of a pod's queue, of no lower priority, that lack a resource on its node now that the pod
+    /// has taken some of it. They are in <see cref="ScheduledPod.AssignedOrder"/>.
     /// </summary>
-    /// <param name="placed">A round's pods on regular capacity. Those that return to pending are removed.</param>
-    /// <returns>Whether any was taken back.</returns>
-    public bool PromoteDisplaced(List<ScheduledPod> placed)
+    public List<ScheduledPod> DisplacedBy(ScheduledPod pod)
     {
-        if (!state.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
-        var promotedAt = new HashSet<(PodQueue Queue, int Row)>();
-        // The last in its queue's order yields first. A gang cannot give up one of its pods.
-        for (var index = placed.Count - 1; index >= 0; index--)
-        {
-            var pod = placed[index];
-            if (pod.Gang is not null) continue;
-            var place = (pod.Queue, Row: state.Nodes.RowOf(pod.NodeName!));
-            // A large borrower takes the place of several pods.
-            if (promotedAt.Contains(place) && pod.Class.IsOvercommitted(state.Nodes, place.Row))
-            {
-                state.Release(pod);
-            }
-            else if (FindDisplacedBy(pod) is { } borrower)
-            {
-                state.Release(pod);
-                state.PromoteBorrower(borrower);
-                promotedAt.Add(place);
-            }
-        }
+        var nodes = state.Nodes;
+        var nodeName = pod.NodeName!;
+        var borrowers = state.PodsOn(nodeName).Where(other => other.Queue == pod.Queue && other.Priority >= pod.Priority
+            && other is { Class.IsRevocable: true, Phase: SchedulingPhase.Bound, IsTerminating: false }).ToList();
+        if (borrowers.Count == 0) return [];
+        if (_reports.TryGetValue(nodeName, out var report)) Refresh(nodeName, report);
+        return [.. borrowers.Where(borrower => borrower.Class.Requests.Any(IsTaken)).Order(ScheduledPod.AssignedOrder)];
 
-        return placed.RemoveAll(pod => pod.Phase == SchedulingPhase.Waiting) > 0;
+        bool IsTaken(ResourceAmount request) => nodes.IsRevocable(request.Resource) && request.Amount > 0
+            && nodes.FreeOf(nodes.RowOf(nodeName), request.Resource) < 0
+            && NodeTable.AmountOf(pod.Class.Requests, nodes.RegularOf(request.Resource)) > 0;
     }
 
     /// <summary>Returns whether such pods or tasks may borrow. A guarantee is served from regular capacity.</summary>
@@ -93,22 +81,6 @@ internal sealed class RevocablePool(ClusterState state)
     {
         var isValid = state.Reclaims && report.IsFresh(Now ?? report.Time);
         state.Nodes.SetRevocable(state.Nodes.RowOf(nodeName), isValid ? LentOn(nodeName, report) : null);
-    }
-
-    // Returns a borrower that lacks a resource on the node, now that the pod has taken some of it.
-    private ScheduledPod? FindDisplacedBy(ScheduledPod pod)
-    {
-        var nodes = state.Nodes;
-        var nodeName = pod.NodeName!;
-        var borrowers = state.PodsOn(nodeName).Where(other => other.Queue == pod.Queue && other.Priority >= pod.Priority
-            && other is { Class.IsRevocable: true, Phase: SchedulingPhase.Bound, IsTerminating: false }).ToList();
-        if (borrowers.Count == 0) return null;
-        if (_reports.TryGetValue(nodeName, out var report)) Refresh(nodeName, report);
-        return borrowers.Where(borrower => borrower.Class.Requests.Any(IsTaken)).Min(ScheduledPod.AssignedOrder);
-
-        bool IsTaken(ResourceAmount request) => nodes.IsRevocable(request.Resource) && request.Amount > 0
-            && nodes.FreeOf(nodes.RowOf(nodeName), request.Resource) < 0
-            && NodeTable.AmountOf(pod.Class.Requests, nodes.RegularOf(request.Resource)) > 0;
     }
 
     // An agent evicts single pods, which would break a gang.

@@ -22,12 +22,15 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
 
     private List<ScheduledPod>? PlaceWith(IReadOnlyCollection<ScheduledFramework> frameworks, int placementsMax)
     {
-        var placed = Place(placementsMax, frameworks.Count == 0 ? null : new(state, frameworks), out var hasPromoted);
-        while (hasPromoted && placed!.Count == 0)
+        state.Promotion.BeforeRounds();
+        var offers = frameworks.Count == 0 ? null : new OfferRound(state, frameworks);
+        var placed = Place(placementsMax, offers, out var hasTakenBack);
+        while (hasTakenBack && placed!.Count == 0)
         {
-            placed = Place(placementsMax, offers: null, out hasPromoted) ?? placed;
+            placed = Place(placementsMax, offers: null, out hasTakenBack) ?? placed;
         }
 
+        state.Promotion.AfterRounds();
         return placed?.Count > 0 || !state.Revocable.IsOpen ? placed
             : PlaceRevocable(frameworks, placementsMax) ?? placed;
     }
@@ -50,8 +53,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node) continue;
-            var pods = !queues.Contains(queue) ? [] : pool.CandidatesOf(queue,
-                    wanted => wanted.IsKnownUnschedulable(nodes) && state.CanTry(wanted.AsRevocable(nodes), queue))
+            var pods = !queues.Contains(queue) ? [] : pool.CandidatesOf(queue, wanted => CanBorrow(wanted, queue))
                 .Take(placementsMax).ToList();
             var line = offers.Extend(queue, new(node, [.. pods.Select(pod => pod.Class.AsRevocable(nodes))]));
             if (line.Pods.IsEmpty) continue;
@@ -65,10 +67,14 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         return placed;
     }
 
-    /// <param name="hasPromoted">Whether a borrower got the capacity of a pod, which may fit elsewhere.</param>
-    private List<ScheduledPod>? Place(int placementsMax, OfferRound? offers, out bool hasPromoted)
+    private bool CanBorrow(PodClass wanted, PodQueue queue) =>
+        (wanted.IsKnownUnschedulable(state.Nodes) || state.Promotion.HoldsBack(queue, wanted))
+        && state.CanTry(wanted.AsRevocable(state.Nodes), queue);
+
+    /// <param name="hasTakenBack">Whether a pod has yielded to a borrower, so that another round may differ.</param>
+    private List<ScheduledPod>? Place(int placementsMax, OfferRound? offers, out bool hasTakenBack)
     {
-        hasPromoted = false;
+        hasTakenBack = false;
         var candidates = new List<List<ScheduledPod>>();
         var lines = new List<QueueBacklog>();
         var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
@@ -103,7 +109,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
 
         var placed = Place(lines, candidates, placementsMax);
         offers?.Finish();
-        hasPromoted = state.Revocable.PromoteDisplaced(placed);
+        hasTakenBack = state.Promotion.Protect(placed);
         foreach (var (queue, overtaking) in reordered) overtaking.Count(placed.Where(pod => pod.Queue == queue));
         return placed;
     }
@@ -168,5 +174,6 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         return pods;
     }
 
-    private bool CanTry(ScheduledPod pod) => state.CanTry(pod.Class, pod.Queue);
+    private bool CanTry(ScheduledPod pod) =>
+        state.CanTry(pod.Class, pod.Queue) && state.Promotion.FindHold(pod) is null;
 }

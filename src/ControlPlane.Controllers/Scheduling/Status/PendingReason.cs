@@ -66,6 +66,12 @@ internal sealed record PendingReason(string Text, string Advice)
                 $"It uses {Format(name, used)}, and the pod requests {Format(name, requested)}.");
         }
 
+        if (state.Promotion.FindHold(pod) is { } nodeName)
+        {
+            return new("it fits only where it would displace a borrower of its queue.",
+                $"Wait for a pod on {nodeName} to finish, or raise its priority above the borrower's.");
+        }
+
         if (!explanations.TryGetValue(pod.Class, out var explanation))
         {
             explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));

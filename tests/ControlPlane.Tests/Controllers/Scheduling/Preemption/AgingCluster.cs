@@ -54,8 +54,8 @@ internal sealed class AgingCluster : IDisposable
         _isIsolated = _random.Next(2) == 0;
         _cluster = new(_isIsolated);
         if (seed % 3 != 0) _cluster.Enable("lasting-reservations");
-        if (seed % 3 == 1) _cluster.Enable("borrower-promotion");
-        _oracle = new(_nodes);
+        _oracle = new(_nodes) { PromotesBorrowers = seed % 3 == 1 };
+        if (_oracle.PromotesBorrowers) _cluster.Enable("borrower-promotion");
         for (var count = _random.Next(2, 5); count > 0; count--) AddNode();
         for (var count = _random.Next(2, 6); count > 0; count--) AddQueue();
         if (ghosts != Ghosts.None) _queues.ForEach(AddGhosts);
@@ -245,7 +245,6 @@ internal sealed class AgingCluster : IDisposable
         return new(pod.Metadata.Name, _cluster.AppOf(pod), queue, pod.Spec.Priority ?? 0, node)
         {
             IsRevocable = Reclaiming.IsRevocable(pod) && !isPromoted,
-            IsPromoted = isPromoted,
         };
     }
 
@@ -370,9 +369,9 @@ internal sealed class AgingCluster : IDisposable
         {
             var others = running.FindAll(other => other.Name != pod.Name);
             Check(!ExceedsLimit(pod, 1, [.. others, .. stranded]), $"{pod.Name} exceeds a limit");
-            var beside = others.Where(other => other.Node == pod.Node && !other.HasBorrowed);
+            var beside = others.Where(other => other.Node == pod.Node && !other.IsRevocable);
             var node = _nodes.Find(one => one.Name == pod.Node)!;
-            Check(pod.HasBorrowed || SharingOracle.CountFitting(pod, node, beside) > 0, $"{pod.Node} is overcommitted");
+            Check(pod.IsRevocable || SharingOracle.CountFitting(pod, node, beside) > 0, $"{pod.Node} is overcommitted");
         }
     }
 

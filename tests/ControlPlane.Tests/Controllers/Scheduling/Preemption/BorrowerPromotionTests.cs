@@ -69,6 +69,40 @@ public sealed class BorrowerPromotionTests : IDisposable
         Assert.Equal((1, 4), (_cluster.Running("web").Count, _cluster.VictimCount));
     }
 
+    [Fact]
+    public async Task A_borrower_that_does_not_fit_is_not_promoted_and_holds_back_only_its_own_queue()
+    {
+        await LeaveTooLittleForBorrowerAsync();
+        _cluster.Add(Next, 3);
+        await _cluster.SettleAsync();
+        Assert.Empty(_cluster.Running("next"));
+        Assert.DoesNotContain(_cluster.State.PodsOn("n"), pod => pod.IsPromotedBorrower);
+        Assert.Contains("would displace a borrower", SteppedCluster.MessageOf(_cluster.Pending("next")[0]));
+
+        _cluster.Add(new("late", "other"));
+        await _cluster.SettleAsync();
+        Assert.Equal((1, 0), (_cluster.Running("late").Count, _cluster.VictimCount));
+    }
+
+    [Fact]
+    public async Task A_pod_that_would_displace_a_large_borrower_starts_on_another_node()
+    {
+        await LeaveTooLittleForBorrowerAsync();
+        _cluster.AddNode("empty", cpu: 8);
+        _cluster.Add(Next);
+        await _cluster.SettleAsync();
+        Assert.Equal("empty", Assert.Single(_cluster.Running("next")).Spec.NodeName);
+        Assert.DoesNotContain(_cluster.State.PodsOn("n"), pod => pod.IsPromotedBorrower);
+    }
+
+    // The borrower of 2 CPUs then depends on one that is lent and one that is free.
+    private async Task LeaveTooLittleForBorrowerAsync()
+    {
+        await BorrowAsync(Borrower with { Cpu = 2 });
+        foreach (var lender in _cluster.Running("lender").Skip(1)) _cluster.Remove(lender);
+        _cluster.Add(new("web", "other"), 2, "n");
+    }
+
     private async Task BorrowAsync(App app)
     {
         _cluster.Add(app, 2 / app.Cpu);

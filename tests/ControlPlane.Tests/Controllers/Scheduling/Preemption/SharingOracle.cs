@@ -25,11 +25,6 @@ internal sealed record ModelPod(string Name, App App, ModelQueue Queue, int Prio
 
     public bool IsRevocable { get; init; }
 
-    /// <summary>Whether it started on revocable capacity, and holds regular capacity now.</summary>
-    public bool IsPromoted { get; init; }
-
-    public bool HasBorrowed => IsRevocable || IsPromoted;
-
     public bool IsReserved { get; init; }
 }
 
@@ -40,6 +35,8 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
 
     private const double Rounding = 1e-9;
 
+    public bool PromotesBorrowers { get; init; }
+
     /// <summary>Returns a node on which a pending pod could start, and the victims, or null.</summary>
     /// <param name="held">The pods that hold regular or revocable capacity, and are not terminating.</param>
     public string? FindRoom(ModelPod pod, List<ModelPod> held, Func<ModelPod, bool> mayEvict)
@@ -47,6 +44,7 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
         foreach (var node in NodesFor(pod))
         {
             var local = held.FindAll(other => other.Node == node.Name && !other.IsRevocable);
+            if (YieldsToBorrower(pod, node, local, held)) continue;
             var options = local.FindAll(other => (other.IsReserved || mayEvict(other)) && MayPreempt(other, []));
             for (var subset = 0; subset < 1 << options.Count; subset++)
             {
@@ -107,6 +105,12 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
             return Sum(own, resource) * weights > (Sum(siblings, resource) + Math.Max(0, free)) * side.Weight;
         });
     }
+
+    // A pod leaves a node's free capacity to a borrower of its queue that is too large to be promoted yet.
+    private bool YieldsToBorrower(ModelPod pod, ModelNode node, List<ModelPod> regular, List<ModelPod> held) =>
+        PromotesBorrowers && !pod.App.IsGang && CountFitting(pod, node, regular) > 0
+        && held.Exists(other => other.IsRevocable && other.Node == node.Name && other.Queue.Name == pod.Queue.Name
+            && other.Priority >= pod.Priority && CountFitting(other, node, regular) == 0);
 
     private bool Outranks(ModelPod pod, ModelPod victim, List<ModelPod> before, List<ModelPod> left)
     {
