@@ -42,7 +42,9 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
 
             var elapsed = clock.Elapsed.TotalSeconds;
             var responses = await pool.OnAsync(other, $"for i in $(seq 20); do {request} || break; done");
-            Assert.InRange(elapsed, 3, 15);
+
+            // 1.5 times the worst time to replace replicas in docs/benchmarks.md, and well within the grace period.
+            Assert.InRange(elapsed, 3, 27);
             Assert.Equal(string.Concat(Enumerable.Repeat("version 1\n", 20)).Trim(), responses.Trim());
             Assert.Subset(NamesOf(pods), NamesOf(originals));
             await pool.SetLinkAsync(lost, isUp: true);
