@@ -9,7 +9,12 @@ namespace ControlPlane.Agent.Linux;
 /// </summary>
 internal static unsafe partial class RecursiveDelete
 {
-    /// <summary>Deletes a file or a directory tree, if it exists. Does not follow symlinks.</summary>
+    // Bounds the stack, and the number of directories that are open at a time.
+    private const int DepthMax = 32;
+
+    private const int ErrNotEmpty = 39;
+
+    /// <summary>Deletes a file or a directory tree, if it exists. Enters no symlink or mount below it.</summary>
     /// <exception cref="IOException">An entry could not be deleted.</exception>
     public static void Delete(string path)
     {
@@ -36,40 +41,20 @@ internal static unsafe partial class RecursiveDelete
         if (removed is 0 or -Native.ErrNoSuchFile) return;
         if (removed != -FileSyscalls.ErrIsDirectory) throw Failure(name, removed);
 
-        // Move non-empty subdirectories up next to the top one, so that paths stay short and only one directory is open
-        // at a time.
-        var directories = new Stack<string>([name]);
-        var prefix = $".removed-{Guid.NewGuid():n}-";
-        var moved = 0;
-        while (directories.TryPop(out var next))
+        var top = FileSyscalls.OpenAt(parent, name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
+        if (top == -Native.ErrNoSuchFile) return;
+        if (top < 0) throw Failure(name, top);
+        try
         {
-            var directory = FileSyscalls.OpenAt(parent, next, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
-            if (directory < 0) throw Failure(next, directory);
-            try
-            {
-                foreach (var inner in NamesIn(directory))
-                {
-                    if (FileSyscalls.Remove(directory, inner) is var result && result != -FileSyscalls.ErrIsDirectory)
-                    {
-                        if (result is < 0 and not -Native.ErrNoSuchFile) throw Failure(inner, result);
-                        continue;
-                    }
-
-                    if (FileSyscalls.Remove(directory, inner, isDirectory: true) == 0) continue;
-                    var newName = prefix + moved++;
-                    var renamed = FileSyscalls.Rename(directory, inner, parent, newName);
-                    if (renamed < 0) throw Failure(inner, renamed);
-                    directories.Push(newName);
-                }
-            }
-            finally
-            {
-                _ = Native.Close(directory);
-            }
-
-            var last = FileSyscalls.Remove(parent, next, isDirectory: true);
-            if (last < 0) throw Failure(next, last);
+            var pending = new Stack<string>(NamesIn(top));
+            while (pending.TryPop(out var next)) DeleteEntry(top, next, depth: 1, top, pending);
         }
+        finally
+        {
+            _ = Native.Close(top);
+        }
+
+        RequireGone(name, FileSyscalls.Remove(parent, name, isDirectory: true));
     }
 
     /// <summary>Lists the names in an open directory, in Latin-1.</summary>
@@ -92,6 +77,48 @@ internal static unsafe partial class RecursiveDelete
         _ = CloseStream(stream);
         return error is 0 or Native.ErrNoSuchFile ? names
             : throw new IOException($"list a directory: {FileSyscalls.ErrorMessage(-error)}");
+    }
+
+    // A directory that is too deep moves into the top one, and its new name is added to pending. It stays inside the
+    // tree, so that the next attempt finds it after a failure or a crash.
+    private static void DeleteEntry(int parent, string name, int depth, int top, Stack<string> pending)
+    {
+        var removed = FileSyscalls.Remove(parent, name);
+        if (removed == -FileSyscalls.ErrIsDirectory) removed = FileSyscalls.Remove(parent, name, isDirectory: true);
+
+        // A mount point fails with EBUSY. It must not be entered, because it may be a volume.
+        if (removed != -ErrNotEmpty)
+        {
+            RequireGone(name, removed);
+            return;
+        }
+
+        if (depth > DepthMax)
+        {
+            var newName = $".removed-{Guid.NewGuid():n}";
+            RequireGone(name, FileSyscalls.Rename(parent, name, top, newName));
+            pending.Push(newName);
+            return;
+        }
+
+        var directory = FileSyscalls.OpenAt(parent, name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
+        if (directory == -Native.ErrNoSuchFile) return;
+        if (directory < 0) throw Failure(name, directory);
+        try
+        {
+            foreach (var inner in NamesIn(directory)) DeleteEntry(directory, inner, depth + 1, top, pending);
+        }
+        finally
+        {
+            _ = Native.Close(directory);
+        }
+
+        RequireGone(name, FileSyscalls.Remove(parent, name, isDirectory: true));
+    }
+
+    private static void RequireGone(string name, int result)
+    {
+        if (result is < 0 and not -Native.ErrNoSuchFile) throw Failure(name, result);
     }
 
     private static IOException Failure(string name, int result) =>
