@@ -36,12 +36,33 @@ public sealed class EqualQueuesTests : IAsyncDisposable
 
         _cluster.Start();
         Submit(way, first, 4 * nodeCount);
-        await ServeUntilAsync([$"{4 * nodeCount} 0"], first, second);
+        await ServeUntilAsync((a, b) => a == 4 * nodeCount && b == 0, first, second);
         Submit(way, second, 3 * nodeCount);
-        // That is 75% of the CPUs and 67% of the memory in the large cluster, and 67% for both in the small one.
-        // Offers in flight can put three of the second's tasks on one node, which leaves the first 62%.
-        string[] small = way == "pods" ? ["30 20"] : ["30 20", "28 20"];
-        await ServeUntilAsync(isLarge ? ["144 48"] : small, first, second);
+        if (isLarge)
+        {
+            // That is 75% of the CPUs and 67% of the memory.
+            await ServeUntilAsync((a, b) => a == 144 && b == 48, first, second);
+        }
+        else if (way == "pods")
+        {
+            // That is 67% for both.
+            await ServeUntilAsync((a, b) => a == 30 && b == 20, first, second);
+        }
+        else
+        {
+            // The offers in flight decide how tasks are packed, and so how large the equal shares are. A framework
+            // that has used part of an offer gets that node again only after its refusal has expired.
+            _cluster.IsClockRunning = true;
+            await ServeUntilAsync(HaveEqualShares, first, second);
+        }
+    }
+
+    // Each has more than half of its dominant resource, and they are less than two of the larger tasks apart.
+    private static bool HaveEqualShares(int firstCount, int secondCount)
+    {
+        var firstShare = firstCount * 4 / 180.0;
+        var secondShare = secondCount * 3 / 90.0;
+        return Math.Min(firstShare, secondShare) > 0.5 && Math.Abs(firstShare - secondShare) < 0.06;
     }
 
     private void Submit(string way, App app, int count)
@@ -62,22 +83,23 @@ public sealed class EqualQueuesTests : IAsyncDisposable
     }
 
     // Plays the agents and the frameworks.
-    private async Task ServeUntilAsync(string[] counts, params App[] apps)
+    private async Task ServeUntilAsync(Func<int, int, bool> isReached, params App[] apps)
     {
         while (true)
         {
             var revision = _cluster.Api.Revision;
             var pods = _cluster.Api.All<Pod>();
-            var running = string.Join(' ', apps.Select(app =>
-                pods.Count(pod => pod.IsBound && pod.IsAlive && pod.Metadata.Namespace == app.Name)));
-            if (counts.Contains(running) && pods.All(pod => pod.IsAlive)) return;
+            var running = Array.ConvertAll(apps,
+                app => pods.Count(pod => pod.IsBound && pod.IsAlive && pod.Metadata.Namespace == app.Name));
+            if (isReached(running[0], running[1]) && pods.All(pod => pod.IsAlive)) return;
             foreach (var victim in pods.Where(pod => !pod.IsAlive)) _cluster.Remove(victim);
             foreach (var offer in _cluster.Api.All<Offer>().Where(offer => offer.IsOpen))
             {
                 await AcceptAsync(offer, apps.Single(app => app.Name == offer.Metadata.Namespace));
             }
 
-            await _cluster.UntilAsync(() => _cluster.Api.Revision > revision, $"{counts[0]} instead of {running}");
+            await _cluster.UntilAsync(
+                () => _cluster.Api.Revision > revision, $"a change from {running[0]} and {running[1]} running pods");
         }
     }
 
