@@ -96,6 +96,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Give a queue's regular capacity to its running borrowers before its new pods",
         check: "A promoted borrower holds regular capacity, so higher tiers must preempt it");
 
+    internal static ClusterFeature DatabaseRoles { get; } = Add(ProductRelease.V05, "database-roles",
+        "Give apps a role that is no superuser in new PostgreSQL databases",
+        check: "Migrations that create roles or untrusted extensions need `superuser` or `extensions` in Appfile.yaml");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 
