@@ -82,7 +82,8 @@ internal sealed class Authenticator(
     {
         const string Subject = "the kubeconfig's token";
         if (now < CredentialExpiry.NoticeFrom(token.NotBefore, token.Expires)) return;
-        var remedy = $"ask an administrator to run `controlplane user add {token.Caller.Name}` again";
+        var command = CiIdentity.Matches(token.Caller) ? "app credential" : $"user add {token.Caller.Name}";
+        var remedy = $"ask an administrator to run `controlplane {command}` again";
         if (now >= token.Expires) throw CredentialExpiry.Reject(response, Subject, token.Expires, remedy);
         if (response is not null) CredentialExpiry.Announce(response, Subject, token.Expires, remedy);
     }
@@ -124,7 +125,10 @@ internal sealed class Authenticator(
         }
 
         // A watch has a timeout, but a connection to the hub would otherwise outlive its token indefinitely.
-        if (verified.Caller.Expires is { } expires && http.Request.Path.StartsWithSegments("/hubs"))
+        // So would a shell that the holder of a CI credential keeps open.
+        var endsWithToken = http.Request.Path.StartsWithSegments("/hubs")
+            || (isLongRunning && CiIdentity.Matches(verified.Caller));
+        if (verified.Caller.Expires is { } expires && endsWithToken)
         {
             var remaining = new TimeSpan(Math.Clamp((expires - time.GetUtcNow()).Ticks, 0, TimerDelayMax.Ticks));
             var end = CredentialEnd.For(http, "the token has expired; get a new one");

@@ -32,7 +32,7 @@ internal sealed class Credential
         IsOfUser = objects.Any(bound => bound.Key.Resource.Equals(ConfigMap.Resource));
     }
 
-    /// <summary>Whether this is the credential of a user from <c>controlplane user add</c>.</summary>
+    /// <summary>Whether this is the credential of a user from <c>user add</c> or <c>app credential</c>.</summary>
     public bool IsOfUser { get; }
 
     /// <summary>Set once a linearizable read has confirmed the revocation. UIDs are never reused.</summary>

@@ -44,6 +44,10 @@ public sealed class TokenIssuer(Func<IReadOnlyList<byte[]>> keys, TimeProvider t
         Issue(new() { ["iss"] = UserIssuer, ["sub"] = user, ["uid"] = uid }, [ServiceAccountTokens.Issuer],
             lifetimeSeconds);
 
+    internal (string Token, DateTimeOffset Expires) IssueForCi(
+        CiIdentity identity, string recordUid, string accountUid, long lifetimeSeconds) =>
+        Issue(identity.Claims(recordUid, accountUid), [ServiceAccountTokens.Issuer], lifetimeSeconds);
+
     internal JsonObject KeySet() => Signer.KeySet();
 
     async ValueTask<VerifiedToken?> ITokenAuthenticator.VerifyAsync(string token)
@@ -60,6 +64,7 @@ public sealed class TokenIssuer(Func<IReadOnlyList<byte[]>> keys, TimeProvider t
             ServiceAccountTokens.Issuer => ServiceAccountTokens.Read(claims),
             ServiceAccountTokens.LegacyIssuer => ServiceAccountTokens.ReadLegacy(claims),
             UserIssuer => ReadUser(claims.Text("sub"), claims.Text("uid")),
+            CiIdentity.Issuer => CiIdentity.Read(claims),
             _ => null,
         };
         if (identity is not var (caller, credential)) return null;

@@ -58,6 +58,8 @@ internal static class ServerRoutes
             IKeyAdministration.Root + IKeyAdministration.AgentAction => Agents,
             AgentRelay => Servers,
             DashboardLinks => Users,
+            // The endpoint requires permissions in the namespace.
+            CiIdentity.TokensPath => Users,
             PluginReviews => Plugins,
             // Only names and addresses, which monitoring needs.
             Root + "members" when request.Verb == "get" => null,

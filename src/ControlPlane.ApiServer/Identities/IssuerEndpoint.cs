@@ -44,6 +44,9 @@ internal sealed class IssuerEndpoint(ApiPipeline pipeline, TokenIssuer issuer, F
                 http.Request.RequirePost();
                 await SmallBody.RespondAsync(http, await IssueForUserAsync(http));
                 return true;
+            case CiIdentity.TokensPath:
+                await new CiTokenEndpoint(pipeline, issuer).ServeAsync(http);
+                return true;
             default:
                 return false;
         }

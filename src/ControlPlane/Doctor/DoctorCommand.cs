@@ -67,9 +67,10 @@ internal static class DoctorCommand
             var replicas = survey.HasLeader
                 ? await ReplicaCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken)
                 : ReplicaCheck.WithoutLeader;
+            var credentials = survey.HasLeader ? await CredentialCheck.RunAsync(cluster.Client, cancellationToken) : [];
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Members.Count}, nodes: {survey.Nodes.Count})",
-                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. replicas]);
+                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. replicas, .. credentials]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {

@@ -191,12 +191,23 @@ internal sealed class AppCommand(Terminal terminal)
             HelpName = "NS",
         };
         var lifetime = new DurationOption("--ttl", "Lifetime of the credential", "8760h");
+        var list = new Option<bool>("--list") { Description = "List the app's credentials instead" };
+        var revoke = new Option<string?>("--revoke") { Description = "Revoke a credential instead", HelpName = "ID" };
         var command = new Command("credential", "Print a kubeconfig for CI, limited to the app's namespaces.")
         {
-            targets, lifetime,
+            targets, lifetime, list, revoke,
         };
         return Define(command, (app, parsed, stop) =>
-            CiCredential.PrintAsync(app, parsed.GetValue(targets) ?? [], lifetime.Get(parsed), stop), waits: false);
+        {
+            var credential = new CiCredential(app, stop);
+            return (parsed.GetValue(list), parsed.GetValue(revoke)) switch
+            {
+                (false, null) => credential.PrintAsync(parsed.GetValue(targets) ?? [], lifetime.Get(parsed)),
+                (false, { } id) => credential.RevokeAsync(id),
+                (true, null) => credential.ListAsync(),
+                _ => throw new InputException("use either --list or --revoke"),
+            };
+        }, waits: false);
     }
 
     private Command Prune()

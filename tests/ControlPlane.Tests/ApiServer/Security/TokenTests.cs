@@ -221,6 +221,38 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
+    public async Task A_CI_token_cannot_be_renewed_and_its_streams_end_with_it()
+    {
+        const string Request = """{"namespace":"default","app":"shop","lifetimeSeconds":600}""";
+        const string Accounts = "/api/v1/namespaces/default/serviceaccounts";
+        var stop = TestContext.Current.CancellationToken;
+        var time = new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56));
+        await using var host = await ApiServerHost.StartAsync(
+            ServerFixture.Options() with { Time = time }, new LocalStore(), stop);
+        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        using var client = server.Client(ServerFixture.AdminToken);
+        client.BaseAddress = host.Addresses[0];
+        await ServerFixture.SendAsync(client, "POST", Accounts, """{"metadata":{"name":"shop-ci"}}""");
+        var (code, issued) = await ServerFixture.SendAsync(client, "POST", CiIdentity.TokensPath, Request);
+        Assert.True(code == 200, $"{issued}");
+        await ServerFixture.SendAsync(
+            client, "POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", $$"""
+            {"metadata":{"name":"ci"},"roleRef":{"kind":"ClusterRole","name":"edit"},
+             "subjects":[{"kind":"User","name":"system:ci:default:shop:{{issued.Text("id")}}"}]}
+            """);
+        client.DefaultRequestHeaders.Authorization = new("Bearer", issued.Text("token"));
+
+        Assert.Equal(403, (await ServerFixture.SendAsync(client, "POST", CiIdentity.TokensPath, Request)).Code);
+        var ofAccount = await ServerFixture.SendAsync(client, "POST", $"{Accounts}/shop-ci/token", """{"spec":{}}""");
+        using var watch = new StreamReader(await client.GetStreamAsync($"{Accounts}?watch=true", stop));
+        time.Advance(TimeSpan.FromSeconds(600));
+        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().WaitAsync(ServerFixture.Deadline));
+        Assert.Equal(401, (await ServerFixture.SendAsync(client, "GET", Accounts)).Code);
+        client.DefaultRequestHeaders.Authorization = new("Bearer", ofAccount.Response.Text("status", "token"));
+        Assert.Equal(403, (await ServerFixture.SendAsync(client, "GET", Accounts)).Code);
+    }
+
+    [Fact]
     public async Task A_cached_token_expires_and_an_older_key_still_verifies()
     {
         var store = new LocalStore();
