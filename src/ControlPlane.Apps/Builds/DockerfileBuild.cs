@@ -14,7 +14,7 @@ internal sealed class DockerfileBuild(DeployRequest request, string tag, Termina
 
     private static readonly string[] Builders = ["buildah", "podman", "docker"];
 
-    private readonly DirectoryInfo _work = Directory.CreateTempSubdirectory("controlplane-build-");
+    private readonly DirectoryInfo _work = StagingDirectory.Create("controlplane-build-");
 
     /// <param name="files">The build's context.</param>
     /// <returns>An image that is valid until this is disposed.</returns>
@@ -25,9 +25,12 @@ internal sealed class DockerfileBuild(DeployRequest request, string tag, Termina
         var context = CopyContext(files, stop);
         var archive = Path.Combine(_work.FullName, "image");
         string[] cache = builder == "buildah" ? ["--layers"] : [];
+
+        // This host's CPU level may be above the nodes'.
+        var platform = publisher.Target with { Variant = null };
         string[] build =
         [
-            "build", .. cache, "--platform", $"{publisher.Target}", "--tag", tag,
+            "build", .. cache, "--platform", $"{platform}", "--tag", tag,
             "--file", Path.GetFullPath(dockerfile, request.Directory), context,
         ];
         string[] export = builder switch

@@ -38,7 +38,9 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         using var cluster = connect();
         var store = new AppStore(cluster.Client, cluster.Namespace, name);
         var session = new AppSession(cluster, store, terminal, timeout);
-        var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+        var last = (await store.ReleasesAsync(stop)).LastOrDefault();
+        await PushGuard.CheckAsync(request.Push, last, definition.Settings, stop);
+        var current = last?.Version;
         if (current is not null && AppDefinition.HasOnlyImage(request)) definition = definition.InheritFrom(current);
         var settings = definition.Settings;
         var planner = await NewPlannerAsync(store, new(directory, files.Paths), definition, current, stop);
@@ -135,8 +137,14 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
     private async Task<AppRelease> ReleaseAsync(AppSession session, AppVersion app, CancellationToken stop)
     {
         var releaser = await session.ReleaserAsync(stop);
-        return await releaser.ReleaseAsync(
-            async () => new(app, await session.Store.ConfigAsync(null, stop), request.Description), stop);
+        return await releaser.ReleaseAsync(async () =>
+        {
+            // Another push may have been released during the build.
+            var current = (await session.Store.ReleasesAsync(stop)).LastOrDefault();
+            var warning = await PushGuard.CheckAsync(request.Push, current, app.Settings, stop);
+            if (warning is not null) terminal.Error.WriteLine($"warning: {warning}");
+            return new(app, await session.Store.ConfigAsync(null, stop), request.Description);
+        }, stop);
     }
 
     private static async Task<int> PortAsync(string? given, Cluster cluster, CancellationToken stop)

@@ -11,6 +11,8 @@ internal sealed class GitRepository(string directory, string? gitDirectory = nul
 {
     private const string SubmoduleMode = "160000";
 
+    public string DirectoryPath => directory;
+
     public string DirectoryName => Path.GetFileName(directory);
 
     /// <summary>
@@ -32,6 +34,29 @@ internal sealed class GitRepository(string directory, string? gitDirectory = nul
     /// <summary>Returns a commit's short ID and subject.</summary>
     public async Task<string> DescribeAsync(string commit, CancellationToken stop) =>
         (await RunAsync(["log", "-1", "--no-show-signature", "--format=%h %s", commit], stop)).Trim();
+
+    /// <summary>Returns the absolute path of <c>.git</c>.</summary>
+    public async Task<string> GitDirectoryAsync(CancellationToken stop) =>
+        (await RunAsync(["rev-parse", "--absolute-git-dir"], stop)).TrimEnd('\n');
+
+    /// <summary>Returns this directory's path within the working tree. It is empty for the root.</summary>
+    public async Task<string> PrefixAsync(CancellationToken stop) =>
+        (await RunAsync(["rev-parse", "--show-prefix"], stop)).TrimEnd('\n', '/');
+
+    /// <summary>Returns whether a commit's history has another, or null if a shallow clone does not show it.</summary>
+    /// <param name="other">A full ID, which this repository need not have.</param>
+    public async Task<bool?> ContainsAsync(string commit, string other, CancellationToken stop)
+    {
+        if (await HasAncestorAsync(commit, other)) return true;
+        var isShallow = (await RunAsync(["rev-parse", "--is-shallow-repository"], stop)).Trim() == "true";
+        return !isShallow || await HasAncestorAsync(other, commit) ? false : null;
+
+        async Task<bool> HasAncestorAsync(string tip, string ancestor)
+        {
+            var history = await RunAsync(["rev-list", "--ignore-missing", "--end-of-options", tip, "--"], stop);
+            return history.Split('\n', StringSplitOptions.RemoveEmptyEntries).Contains(ancestor);
+        }
+    }
 
     /// <summary>Writes the files of a commit and its submodules, and leaves the index and working tree alone.</summary>
     /// <param name="index">The path for a temporary index, outside <paramref name="target"/>.</param>

@@ -1,12 +1,13 @@
 using ControlPlane.Cli;
+using ControlPlane.Images.Publishing;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Git;
 
 /// <summary>Speaks the protocol of gitremote-helpers(7), and deploys the commit that is pushed.</summary>
 /// <remarks>
-/// The cluster stores no Git objects. The remote therefore lists its branches without a commit, and every push deploys,
-/// even that of the same or an older commit.
+/// The cluster stores no Git objects. The remote therefore lists its branches without a commit, so Git sends every
+/// push, even that of the same commit. The deploy compares it with the commit of the current release.
 /// </remarks>
 /// <param name="terminal">Its input and output belong to Git. The user sees its errors.</param>
 /// <param name="runAsync">Runs a command line of this binary, and returns the exit code.</param>
@@ -16,10 +17,11 @@ internal sealed class RemoteHelper(
     /// <summary>The first argument that makes the binary a remote helper, whatever its file name.</summary>
     public const string Argument = "git-remote";
 
+    private const string DirectoryOption = "dir=";
     private const string LinkName = "git-remote-controlplane";
 
     private static readonly string[] Branches = ["refs/heads/main", "refs/heads/master"];
-    private static readonly string[] PushOptions = ["from", "host", "port", "timeout"];
+    private static readonly string[] PushOptions = ["from", "host", "port", "timeout", "dir"];
 
     private readonly List<string> _options = [];
     private bool _isDryRun;
@@ -90,6 +92,14 @@ internal sealed class RemoteHelper(
     {
         var target = TargetOf(refspec);
         var source = refspec[..^(target.Length + 1)].TrimStart('+');
+
+        // `--follow-tags` adds them, and must not fail a push that has deployed.
+        if (target.StartsWith("refs/tags/", StringComparison.Ordinal) && all.Select(TargetOf).Any(Branches.Contains))
+        {
+            terminal.Error.WriteLine($"Note: this remote does not store {target}");
+            return $"ok {target}";
+        }
+
         if (!Branches.Contains(target)) return $"error {target} only main or master is deployed; push HEAD:main";
         if (source.Length == 0) return $"error {target} to delete the app, use `controlplane app destroy`";
         if (all.Count > 1 && Branches.All(all.Select(TargetOf).Contains))
@@ -99,7 +109,7 @@ internal sealed class RemoteHelper(
 
         try
         {
-            var exitCode = await DeployAsync(RemoteAddress.Parse(address), source, stop);
+            var exitCode = await DeployAsync(RemoteAddress.Parse(address), source, refspec.StartsWith('+'), stop);
             return exitCode == ExitCode.Success ? $"ok {target}" : $"error {target} the deploy failed";
         }
         catch (Exception failure) when (failure is UserException or IOException or UnauthorizedAccessException)
@@ -109,25 +119,44 @@ internal sealed class RemoteHelper(
         }
     }
 
-    private async Task<int> DeployAsync(RemoteAddress address, string source, CancellationToken stop)
+    private async Task<int> DeployAsync(RemoteAddress address, string source, bool isForced, CancellationToken stop)
     {
-        List<string> flags = [.. _options.Select(FlagOf), $"--namespace={address.Namespace}", $"--name={address.App}"];
+        var directories = _options.FindAll(option => option.StartsWith(DirectoryOption, StringComparison.Ordinal));
+        var directory = directories is [.., var last] ? last[DirectoryOption.Length..] : address.Directory;
+        var options = _options.Except(directories);
+        List<string> flags = [.. options.Select(FlagOf), $"--namespace={address.Namespace}", $"--name={address.App}"];
         if (address.Context is not null) flags.Add($"--context={address.Context}");
         if (_isDryRun) flags.Add("--dry-run");
         var commit = await repository.ResolveAsync(source, stop);
         flags.Add($"--commit={await repository.DescribeAsync(commit, stop)}");
-        var scratch = Directory.CreateTempSubdirectory("controlplane-push-");
+        var push = new GitPush(commit, isForced, await repository.GitDirectoryAsync(stop));
+        flags.Add($"{GitPush.Flag}={push}");
+        var scratch = StagingDirectory.Create("controlplane-push-");
         try
         {
             // A deploy recognizes a renamed app by the name of its directory.
             var files = Path.Combine(scratch.FullName, "files", repository.DirectoryName);
             await repository.ExportAsync(commit, files, Path.Combine(scratch.FullName, "index"), stop);
-            return await runAsync(["deploy", files, .. flags]);
+            return await runAsync(["deploy", Subdirectory(files, directory), .. flags]);
         }
         finally
         {
             scratch.Delete(recursive: true);
         }
+    }
+
+    private static string Subdirectory(string root, string relative)
+    {
+        var path = root;
+        foreach (var name in relative.Split('/', '\\'))
+        {
+            path = Path.Join(path, name);
+            if (name != ".." && new DirectoryInfo(path) is { Exists: true, LinkTarget: null }) continue;
+            throw new UserException($"the commit has no directory \"{relative}\"; name the app's with "
+                + "`git push -o dir=PATH`, or run `controlplane app remote` in it");
+        }
+
+        return path;
     }
 
     private static string FlagOf(string option)

@@ -13,6 +13,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
@@ -111,6 +112,7 @@ internal static partial class AppChanges
             {
                 Namespace = @namespace,
                 Image = image,
+                Flags = DeployFlags.ForPromotion(source.Version, current),
                 Processes = source.Version.Processes,
                 Port = Promotion.PortOf(source.Version, current),
                 Settings = copiesAll ? source.Version.Settings : Promotion.Merge(source.Version, current),

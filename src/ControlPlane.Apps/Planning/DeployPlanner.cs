@@ -178,10 +178,7 @@ internal sealed partial class DeployPlanner(
             return CustomBuild is null && stack?.Detect(project)?.WebCommand is not null ? stack : null;
         }
 
-        // Serving the directory of a program would publish its source.
-        var isProgram = FindDockerfile() is not null || ProjectFiles.Ignored(project, ["app.json"]).Count > 0
-            || project.Sources.Any(path => Path.GetExtension(path) is ".php" or ".py" or ".rb" && !path.Contains('/'));
-        return isProgram ? null : stack;
+        return FindDockerfile() is not null || StaticRecipe.IsProgram(project) ? null : stack;
     }
 
     private string? DeclaredBase()
@@ -215,6 +212,8 @@ internal sealed partial class DeployPlanner(
     {
         var flags = new Dictionary<string, string> { [MethodFlag] = method };
         if ((request.Port ?? Stored.GetValueOrDefault(PortFlag)) is { } port) flags[PortFlag] = port;
+        if (!DeployFlags.HasDefaultsOfV04(Stored)) flags[DeployFlags.Defaults] = DeployFlags.CurrentDefaults;
+        if (request.Push is { } push) flags[DeployFlags.Commit] = push.Commit;
         return flags;
     }
 
@@ -240,7 +239,8 @@ internal sealed partial class DeployPlanner(
 
         var path = Path.Combine(request.Directory, nameof(Procfile));
         var problem = File.Exists(path) ? "has no long-running process" : "does not exist";
-        return new($"{path} {problem}, and no start command was detected{files}. Write a line such as "
+        var shown = request.Push is null ? path : $"the Procfile of {Path.GetFileName(request.Directory)}";
+        return new($"{shown} {problem}, and no start command was detected{files}. Write a line such as "
             + "\"web: python3 app.py\" into it, add a Dockerfile, or use --command or --image");
     }
 

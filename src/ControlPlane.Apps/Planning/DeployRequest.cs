@@ -1,3 +1,5 @@
+using ControlPlane.Apps.Git;
+
 namespace ControlPlane.Apps.Planning;
 
 /// <summary>What to deploy. Most properties are the flags of <c>deploy</c>, with null for the default.</summary>
@@ -29,6 +31,9 @@ internal sealed record DeployRequest(string Directory)
 
     /// <summary>Whether the directory has only files that Git tracks, whatever its <c>.gitignore</c> says.</summary>
     public bool IsCommit { get; init; }
+
+    /// <summary>Null unless <c>git push</c> has started the deploy.</summary>
+    public GitPush? Push { get; init; }
 
     /// <summary>What <c>app releases</c> shows for the release.</summary>
     public string Description { get; init; } = "Deploy";

@@ -27,6 +27,9 @@ internal sealed record BuildRecipe(string Title, string BaseImage, string Comman
     /// <summary>The usual command of <c>web</c>, if the project has one. It relies on the recipe's build.</summary>
     public string? WebCommand { get; init; }
 
+    /// <summary>The directories whose files <see cref="WebCommand"/> serves as they are, each with its slash.</summary>
+    public IReadOnlyList<string> ServedPrefixes { get; init; } = [];
+
     /// <summary>Build steps that only <see cref="WebCommand"/> needs, such as installing a server.</summary>
     public string WebSetup { get; init; } = "";
 

@@ -66,6 +66,7 @@ internal static class NodeRecipe
             VersionFile = version.File,
             WebCommand = isSite ? ServeSite : start,
             WebSetup = isSite ? SiteServer : "",
+            ServedPrefixes = isSite ? ["public/", "static/", "dist/", "build/", "out/", "_site/"] : [],
             Defaults = ["NODE_ENV=production"],
 
             // With Plug'n'Play, Yarn 2 and later load packages from their cache, which must therefore be in /app.

@@ -26,6 +26,8 @@ internal sealed record AppSettings(JsonObject Document)
         SettingRule.Mapping(ProcessSettings.Section),
         SettingRule.Mapping(DatabaseSettings.Section),
         SettingRule.Mapping(ScheduleSettings.Section),
+        SettingRule.Names("include"),
+        new("fastForwardOnly", value => value.Flag() is not null, "true or false"),
     ];
 
     public static AppSettings Empty => new(new JsonObject());
@@ -43,6 +45,12 @@ internal sealed record AppSettings(JsonObject Document)
     public long? UserId => Document.Number("user");
 
     public IReadOnlyList<string> Hosts => Document.Texts("hosts");
+
+    /// <summary>Patterns of the files that go into the image although they look like secrets.</summary>
+    public IReadOnlyList<string> Include => Document.Texts("include");
+
+    /// <summary>Whether a push must contain the deployed commit. Null for the app's default.</summary>
+    public bool? IsFastForwardOnly => Document.Flag("fastForwardOnly");
 
     /// <summary>Whether the file has the key <c>build</c>, even without a value.</summary>
     public bool RequestsBuild => Document.ContainsKey(BuildSettings.Section);

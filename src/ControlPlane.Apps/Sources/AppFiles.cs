@@ -6,7 +6,8 @@ namespace ControlPlane.Apps.Sources;
 internal static class AppFiles
 {
     /// <summary>Returns sorted relative paths, each after its parent. Symbolic links are not followed.</summary>
-    public static List<string> List(string root, CancellationToken cancellationToken)
+    /// <param name="skipped">Receives the data directories left out, unless they have a default name.</param>
+    public static List<string> List(string root, CancellationToken cancellationToken, List<string>? skipped = null)
     {
         var ignore = new DockerIgnore(LineFile.Read(Path.Combine(root, ".dockerignore")));
         var paths = new List<string>();
@@ -20,9 +21,14 @@ internal static class AppFiles
             {
                 var child = entry.LinkTarget is null ? entry as DirectoryInfo : null;
                 if (entry.Name is ".git" or ".controlplane" or ".controlplane-agent") continue;
-                if (child is not null && IsDataDirectory(child.FullName)) continue;
                 var path = prefix + entry.Name;
                 var isExcluded = ignore.Excludes(path);
+                if (child is not null && IsDataDirectory(child.FullName))
+                {
+                    if (!isExcluded) skipped?.Add(path);
+                    continue;
+                }
+
                 paths.Add(path);
                 if (child is not null && (!isExcluded || ignore.MayHaveExceptionsIn(path))) Add(child, $"{path}/");
 
@@ -34,5 +40,6 @@ internal static class AppFiles
 
     // `dev` often runs in the app's directory, and its data includes the cluster's keys.
     private static bool IsDataDirectory(string path) =>
-        File.Exists(Path.Combine(path, "pki", "ca.key")) || File.Exists(Path.Combine(path, "agent-id"));
+        File.Exists(Path.Combine(path, "pki", "ca.key")) || File.Exists(Path.Combine(path, "agent-id"))
+        || (File.Exists(Path.Combine(path, "ca.key")) && File.Exists(Path.Combine(path, "admin.key")));
 }

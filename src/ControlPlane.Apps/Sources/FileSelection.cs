@@ -1,49 +1,92 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Sources;
 
-/// <summary>The deployed files: those of <see cref="AppFiles"/>, without the secrets that Git ignores.</summary>
+/// <summary>The deployed files: those of <see cref="AppFiles"/>, without secrets.</summary>
 /// <param name="Paths">Sorted and relative, each after its parent.</param>
 /// <param name="Warnings">What the user may not expect of this selection.</param>
 internal sealed partial record FileSelection(List<string> Paths, List<string> Warnings)
 {
     private const int NamesMax = 8;
+    private const string MoveOut = "move them out of the project";
+    private const string OrInclude = $"or list them under include in {Appfile.FileName}";
 
+    /// <exception cref="UserException">A file is only a pointer of Git LFS.</exception>
     public static async Task<FileSelection> SelectAsync(DeployRequest request, CancellationToken stop)
     {
         var root = request.Directory;
-        var files = new FileSelection(AppFiles.List(root, stop), []);
+        var definition = AppDefinition.Read(request);
+        var patterns = definition.Settings.Include.Select(glob => ($"{Appfile.FileName}: include", glob));
+        Func<string, bool> isIncluded = new DockerIgnore(patterns).Excludes;
+        var dataDirectories = new List<string>();
+        var files = new FileSelection(AppFiles.List(root, stop, dataDirectories), []);
+        files.Warn("left out of the image, as they have a cluster's keys", dataDirectories, MoveOut);
+        var kinds = files.Paths.Where(path => !IsInstalled(path) && !isIncluded(path))
+            .ToLookup(path => FileContent.KindOf(new FileInfo(Path.Combine(root, path))));
+        files.Remove("as credentials, keys or dumps from controlplane", kinds[FileContentKind.OwnSecret]);
 
-        // Whoever writes a .dockerignore has decided what goes into the image.
+        // Whoever writes a .dockerignore has decided which of the project's own files go into the image.
         if (!request.IsCommit && !File.Exists(Path.Combine(root, ".dockerignore")))
         {
-            files.RemoveSecrets(root, await GitIgnoredFiles.ReadAsync(root, files.Paths, stop));
+            var isIgnored = await GitIgnoredFiles.ReadAsync(root, files.Paths, stop);
+            var wanted = files.Paths.Where(isIncluded).SelectMany(path => ParentsOf(path).Append(path)).ToHashSet();
+            files.RemoveSecrets(root, isIgnored, wanted);
         }
 
-        if (files.Paths.Contains(".env"))
-        {
-            files.Warnings.Add(".env goes into the image; if it has secrets, add it to .dockerignore");
-        }
-
+        RejectPointers([.. kinds[FileContentKind.LfsPointer].Intersect(files.Paths)]);
+        files.HandleSensitive(root, definition, [.. kinds[FileContentKind.Sensitive].Intersect(files.Paths)]);
         files.Warn("links that lead out of the directory have no target in the image",
             files.Paths.Where(path => !Project.IsInDependency(path) && LeadsOutside(root, path)),
             "copy their targets instead");
         return files;
     }
 
-    private void RemoveSecrets(string root, Func<string, bool> isIgnored)
+    // Packages have many files, and keys for their own tests.
+    private static bool IsInstalled(string path) => path.Contains("node_modules/") || path.Contains("site-packages/");
+
+    private static void RejectPointers(List<string> pointers)
+    {
+        if (pointers.Count == 0) return;
+        throw new UserException($"Git LFS has not fetched the content of {Names(pointers)}; run `git lfs install` and "
+            + "`git lfs pull`, or list what the app does not need in .dockerignore");
+    }
+
+    private void HandleSensitive(string root, AppDefinition definition, List<string> sensitive)
+    {
+        if (sensitive.Count == 0) return;
+        var web = definition.Processes.GetValueOrDefault(Procfile.Web);
+        var prefixes = ServedFiles.PrefixesOf(new Project(root, [.. Paths]), web);
+        var served = sensitive.FindAll(path => prefixes.Any(one => path.StartsWith(one, StringComparison.Ordinal)));
+        Remove("as keys, dumps or env files that the site would serve", served);
+        Warn("these keys, dumps or env files go into the image",
+            sensitive.Except(served).Where(path => !Project.IsInDependency(path)),
+            $"add them to .dockerignore, {OrInclude}");
+    }
+
+    private void Remove(string reason, IEnumerable<string> paths)
+    {
+        var removed = paths.ToHashSet();
+        Paths.RemoveAll(removed.Contains);
+        Warn($"left out of the image, {reason}", removed.Order(StringComparer.Ordinal), $"{MoveOut}, {OrInclude}");
+    }
+
+    private void RemoveSecrets(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
     {
         var project = new Project(root, [.. Paths]);
         var secrets = Paths.Where(path => IsSecret(project, path) && isIgnored(path)).ToHashSet();
-        Paths.RemoveAll(path => secrets.Contains(path) || ParentsOf(path).Any(secrets.Contains));
+        secrets.UnionWith(Paths.FindAll(path => ParentsOf(path).Any(secrets.Contains)));
+        secrets.ExceptWith(wanted);
+        Paths.RemoveAll(secrets.Contains);
         Warn("left out of the image, as secrets that Git ignores",
             secrets.Where(path => !ParentsOf(path).Any(secrets.Contains)).Order(StringComparer.Ordinal),
-            "use `controlplane app config set`, or write a .dockerignore");
+            $"use `controlplane app config set`, {OrInclude}");
 
         // Git also lists a directory whose files are all ignored, and none of them may be left.
-        var files = Paths.Where(path => !Directory.Exists(Path.Combine(root, path)));
+        var files = Paths.Where(path => !wanted.Contains(path) && !Directory.Exists(Path.Combine(root, path)));
         Warn("Git ignores these, but they go into the image",
             files.Select(path => ParentsOf(path).Append(path).FirstOrDefault(isIgnored)).OfType<string>().Distinct(),
             "list them in .dockerignore to leave them out");
@@ -52,9 +95,13 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
     private void Warn(string problem, IEnumerable<string> paths, string remedy)
     {
         var all = paths.ToList();
-        if (all.Count == 0) return;
-        var more = all.Count > NamesMax ? $" and {all.Count - NamesMax} more" : "";
-        Warnings.Add($"{problem}: {string.Join(", ", all.Take(NamesMax))}{more}; {remedy}");
+        if (all.Count > 0) Warnings.Add($"{problem}: {Names(all)}; {remedy}");
+    }
+
+    private static string Names(List<string> paths)
+    {
+        var more = paths.Count > NamesMax ? $" and {paths.Count - NamesMax} more" : "";
+        return string.Join(", ", paths.Take(NamesMax)) + more;
     }
 
     // Installed packages have such names too, and need them. A bundle of CA certificates is public.

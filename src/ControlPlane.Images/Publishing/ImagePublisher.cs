@@ -71,7 +71,7 @@ public sealed class ImagePublisher : IDisposable
     public Task<PreparedImage> ResolveAsync(ImageReference name, CancellationToken cancellationToken) =>
         ExplainAsync($"cannot read the image {name}", async () =>
         {
-            var failures = new List<string>();
+            var failures = new List<RegistryException>();
             foreach (var repository in _registries.Open(name, LoginFor(name), _downloads))
             {
                 try
@@ -80,11 +80,13 @@ public sealed class ImagePublisher : IDisposable
                 }
                 catch (RegistryException failure)
                 {
-                    failures.Add(failure.Message);
+                    failures.Add(failure);
                 }
             }
 
-            throw new RegistryException(string.Join("; ", failures));
+            var outage = failures.Find(one => one.Failure != RegistryFailure.Rejected);
+            var reasons = string.Join("; ", failures.Select(one => one.Message));
+            throw new RegistryException(reasons, outage?.Failure ?? RegistryFailure.Rejected);
         });
 
     /// <param name="paths">Relative to <paramref name="directory"/>, each after its parent.</param>
@@ -168,8 +170,11 @@ public sealed class ImagePublisher : IDisposable
     // Unlinked at once, so that nothing is left if the process is killed. Windows needs FileShare.Delete for that.
     private static FileStream NewFile()
     {
-        var file = new FileStream(Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.Delete, 1);
-        File.Delete(file.Name);
+        var directory = OperatingSystem.IsLinux() ? StagingDirectory.Create("controlplane-") : null;
+        var path = directory is null ? Path.GetTempFileName() : Path.Combine(directory.FullName, "layer");
+        var file = new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.Delete, 1);
+        File.Delete(path);
+        directory?.Delete();
         return file;
     }
 

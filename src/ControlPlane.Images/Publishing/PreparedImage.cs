@@ -11,6 +11,9 @@ public sealed class PreparedImage
 {
     internal const string ManifestType = "application/vnd.oci.image.manifest.v1+json";
 
+    private const string Creator = "controlplane deploy";
+    private const string PathStart = "PATH=/app/.local/bin:/app/node_modules/.bin:";
+
     private readonly byte[] _config;
     private readonly ImmutableArray<BlobSource> _layers;
 
@@ -75,16 +78,39 @@ public sealed class PreparedImage
             config.ObjectOrNew("config").SetTexts("Env", [
                 .. variables.Where(one => one.Split('=')[0] is not ("PATH" or "HOME")),
                 "HOME=/app",
-                $"PATH=/app/.local/bin:/app/node_modules/.bin:{path}",
+                PathStart + path,
             ]);
         }
 
         if (config["history"] is JsonArray { Count: > 0 } history)
         {
-            history.Add((JsonNode)new JsonObject { ["created_by"] = "controlplane deploy" });
+            history.Add((JsonNode)new JsonObject { ["created_by"] = Creator });
         }
 
         return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers.Add(layer.Blob));
+    }
+
+    /// <summary>Returns the value of an environment variable, or null.</summary>
+    internal string? FindVariable(string name) => ImageConfig.Parse(_config).Program.Variables
+        .LastOrDefault(one => one.StartsWith($"{name}=", StringComparison.Ordinal))?[(name.Length + 1)..];
+
+    /// <summary>Undoes <see cref="With"/>. Returns null if the top layer is not from there.</summary>
+    /// <param name="added">The <c>NAME=value</c> that <see cref="WithVariables"/> was given.</param>
+    internal PreparedImage? WithoutDirectory(IEnumerable<string> added)
+    {
+        var config = JsonNode.Parse(_config, new() { PropertyNameCaseInsensitive = true })!.AsObject();
+        if (_layers.Length < 2 || config.Text("config", "WorkingDir") != $"/{DirectoryLayer.Root}") return null;
+        if (config["history"] is JsonArray { Count: > 0 } history)
+        {
+            if (history[^1].Text("created_by") != Creator) return null;
+            history.RemoveAt(history.Count - 1);
+        }
+
+        var root = config.ObjectOrNew("rootfs");
+        root.SetTexts("diff_ids", [.. root.Texts("diff_ids").SkipLast(1)]);
+        var variables = config.Texts("config", "Env").Except([.. added, "HOME=/app"]);
+        config.ObjectOrNew("config").SetTexts("Env", [.. variables.Select(one => one.Replace(PathStart, "PATH="))]);
+        return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers[..^1]);
     }
 
     /// <summary>Returns this image with further environment variables, each as <c>NAME=value</c>.</summary>

@@ -31,6 +31,7 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
         var mirror = $"http://{RegistryAddress}";
         Environment["CONTROLPLANE_REGISTRIES"] = $"docker.io={mirror},mcr.microsoft.com={mirror}";
         Environment["KUBECONFIG"] = _pool.KubeConfig;
+        Environment["CLI"] = BinaryProcess.BinaryPath;
     }
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();

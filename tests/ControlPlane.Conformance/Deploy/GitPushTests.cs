@@ -57,6 +57,37 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
             () => RunAsync(BinaryProcess.BinaryPath, "app list", "shop"), result => result.ExitCode == 1, Timeout);
     }
 
+    [SlowFact(budgetSeconds: 300)]
+    public async Task Of_two_racing_pushes_of_a_subdirectory_one_is_rejected_until_it_is_forced()
+    {
+        _pool.Registry.Add("library/busybox", BusyBoxImage.Build());
+        await _pool.StartAsync("usual");
+        _environment["KUBECONFIG"] = _pool.KubeConfig;
+        _environment["CONTROLPLANE_REGISTRIES"] = $"docker.io=http://{_pool.RegistryAddress}";
+        const string Script = """
+            git init -q shop; cd shop; git lfs install --local; git lfs track '*.bin'
+            mkdir -p apps/api; cd apps/api
+            printf 'release: cat large.bin\nworker: busybox sleep 1000' >Procfile
+            echo 'processes: {worker: {replicas: 0}}' >Appfile.yaml
+            echo old >large.bin; git add ../..; git commit -qm zeroth
+            echo content >large.bin; git commit -qam first; git tag -am one v1
+            "$0" app remote
+            git clone -q ../.. ../../../other; git commit -q --allow-empty -m fix
+            cd ../../../other/apps/api; git lfs install --local; git lfs fetch --all
+            "$0" app remote; git commit -q --allow-empty -m readme
+            """;
+        TextOf(0, await BinaryProcess.RunAsync(
+            "sh", _pool.Scratch.DirectoryPath, _environment, ["-ec", Script, BinaryProcess.BinaryPath], Timeout));
+
+        const string Push = "push --follow-tags controlplane HEAD:main";
+        var results = await Task.WhenAll(RunAsync("git", Push, "shop"), RunAsync("git", Push, "other"));
+        var loser = results[0].ExitCode == 0 ? 1 : 0;
+        Assert.Matches("(?s)  content.*Released v1", TextOf(0, results[1 - loser]));
+        Assert.Contains("does not contain the commit of v1", TextOf(1, results[loser]));
+        Assert.Contains("Released v2", await GitAsync(0, $"{Push} --force", loser == 0 ? "shop" : "other"));
+        Assert.Contains("no directory \"web\"", await GitAsync(1, $"{Push} -o dir=web"));
+    }
+
     private async Task CommitAsync()
     {
         BusyBoxImage.Build().Save(_pool.Scratch["base.tar"], "busybox");

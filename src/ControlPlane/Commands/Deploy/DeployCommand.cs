@@ -1,5 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Apps.Deploying;
+using ControlPlane.Apps.Git;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Sources;
 using ControlPlane.Cli;
@@ -10,6 +11,8 @@ namespace ControlPlane.Commands.Deploy;
 /// <summary><c>controlplane deploy</c>: runs a directory as an app, and prints its URL.</summary>
 internal sealed class DeployCommand(Terminal terminal)
 {
+    private const int NoSpaceErrno = 28;
+
     private readonly Argument<string> _directory =
         new("DIR") { Description = "The app's directory", DefaultValueFactory = _ => "." };
 
@@ -39,6 +42,8 @@ internal sealed class DeployCommand(Terminal terminal)
     private readonly Option<string?> _commit = Flag("--commit", "TEXT",
         "DIR is a clean checkout of this commit: name it in the release, and keep files that match .gitignore");
 
+    private readonly Option<string?> _push = new(GitPush.Flag) { Hidden = true };
+
     private readonly DurationOption _timeout =
         new("--timeout", "Time limit for the build, the release process and each rollout", "5m");
 
@@ -62,7 +67,7 @@ internal sealed class DeployCommand(Terminal terminal)
             """)
         {
             _directory, _from, _image, _command, _name, _host, _port, _registry, _registries, _commit, _timeout,
-            _dryRun, _output,
+            _dryRun, _output, _push,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -80,8 +85,7 @@ internal sealed class DeployCommand(Terminal terminal)
                 throw new InputException("--image is the whole app, and --from the base of a build; use one of them");
             }
 
-            if (parsed.GetValue(_output) != "files") await RunAsync(parsed, options, directory, stop);
-            else terminal.Out.WriteLines((await FileSelection.SelectAsync(new(directory), stop)).Paths);
+            await RunAsync(parsed, options, directory, stop);
             return ExitCode.Success;
         });
         return command;
@@ -102,6 +106,7 @@ internal sealed class DeployCommand(Terminal terminal)
             Timeout = _timeout.Get(parsed),
             IsDryRun = parsed.GetValue(_dryRun),
             OutputFormat = parsed.GetValue(_output),
+            Push = parsed.GetValue(_push) is { } push ? GitPush.Parse(push) : null,
         };
         if (parsed.GetValue(_commit) is { } commit)
         {
@@ -109,7 +114,22 @@ internal sealed class DeployCommand(Terminal terminal)
         }
 
         if (request.Timeout <= TimeSpan.Zero) throw new InputException("--timeout must be positive, such as 10m");
-        await new AppDeployer(request, terminal).DeployAsync(() => options.Connect(parsed, terminal), stop);
+        if (request.OutputFormat == "files")
+        {
+            var files = await FileSelection.SelectAsync(request, stop);
+            terminal.Out.WriteLines(files.Paths);
+            terminal.Error.WriteLines(files.Warnings.Select(warning => $"warning: {warning}"));
+            return;
+        }
+
+        try
+        {
+            await new AppDeployer(request, terminal).DeployAsync(() => options.Connect(parsed, terminal), stop);
+        }
+        catch (IOException full) when (full.HResult == NoSpaceErrno)
+        {
+            throw new UserException($"{full.Message}; set TMPDIR to a directory with more space");
+        }
     }
 
     private static Option<string?> Flag(string name, string placeholder, string help) =>
