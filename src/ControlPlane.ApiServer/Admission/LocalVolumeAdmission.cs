@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
@@ -30,6 +31,14 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
             && request.View.IsEnabled(ClusterFeature.VolumeQuotas))
         {
             request.Object!.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.EnforceSize] ??= "true";
+        }
+
+        // The client that creates a database may not read the feature switches.
+        if (request.Resource == PersistentVolumeClaim.Resource && request.OldObject is null
+            && request.Object.Text("metadata", "labels", AppLabels.Database) == "postgres"
+            && request.View.IsEnabled(ClusterFeature.DatabaseRoles))
+        {
+            request.Object!.Metadata().ObjectOrNew("annotations")[DatabaseAnnotations.Superuser] ??= "false";
         }
     }
 

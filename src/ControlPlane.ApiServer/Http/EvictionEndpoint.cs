@@ -4,6 +4,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Transport;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
@@ -29,6 +30,7 @@ internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies,
 
         var request = http.Request.DeleteRequest(caller, body.Content.Object("deleteOptions"));
         await pipeline.EvictAsync(target.Key, request, http.RequestAborted);
+        WarningHeaders.Add(http.Response, request.Warnings.Distinct());
         await responses.WriteSuccessAsync(http, form);
     }
 }

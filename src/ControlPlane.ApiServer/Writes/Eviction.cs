@@ -73,7 +73,9 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
         if (pod.Metadata()["deletionTimestamp"] is not null) return true;
         var phase = pod.Object("status").Text("phase");
         if (phase is PodPhase.Succeeded or PodPhase.Failed or PodPhase.Pending or "") return true;
-        if (NeedsReplacementFirst(view, StoredObjects.ToObject(Pod.Resource, record).As<Pod>()))
+        var evicted = StoredObjects.ToObject(Pod.Resource, record).As<Pod>();
+        Warnings.AddRange(new DrainWarnings(Context, view).Of(evicted));
+        if (NeedsReplacementFirst(view, evicted))
         {
             IsPostponed = true;
             pod.SetCondition(new JsonObject

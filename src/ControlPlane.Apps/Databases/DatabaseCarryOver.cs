@@ -16,7 +16,9 @@ internal static class DatabaseCarryOver
     {
         var config = earlier.Config.DeepClone().AsObject();
         var databases = AppDatabase.AllOf(current);
-        foreach (var variable in databases.Concat(AppDatabase.AllOf(earlier.Version)).Select(one => one.Variable))
+        var variables = databases.Concat(AppDatabase.AllOf(earlier.Version))
+            .SelectMany(one => one.Extra.Select(AppDatabase.VariableOf).Append(one.Variable));
+        foreach (var variable in variables)
         {
             if (currentConfig.TextOrNull(variable) is { } url) config[variable] = url;
         }

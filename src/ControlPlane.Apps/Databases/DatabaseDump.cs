@@ -13,9 +13,23 @@ internal sealed partial record DatabaseDump(FileStream Content, string Format) :
 
     public ValueTask DisposeAsync() => Content.DisposeAsync();
 
+    /// <summary>Returns whether pg_dump has written an SQL script. Rewinds the content.</summary>
+    public bool IsGenerated()
+    {
+        var head = new byte[SampleBytes];
+        Content.ReadAtLeast(head, head.Length, throwOnEndOfStream: false);
+        Content.Position = 0;
+        return head.AsSpan().IndexOf("-- PostgreSQL database dump"u8) >= 0;
+    }
+
     /// <exception cref="UserException">The file is missing, is truncated, or is no dump of this engine.</exception>
     public static DatabaseDump Open(string path, DatabaseEngine engine)
     {
+        if (Directory.Exists(path))
+        {
+            throw new UserException($"{path} is a directory; convert it with `pg_restore -f dump.sql {path}`");
+        }
+
         if (!File.Exists(path)) throw new UserException($"{path} does not exist; name a file that has a dump");
         var content = File.OpenRead(path);
         try

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
@@ -15,6 +16,13 @@ namespace ControlPlane.Apps.Databases;
 internal sealed class DatabaseFollower(
     ReleaseContext context, DatabaseEngine engine, Func<CancellationToken, Task> onPoll)
 {
+    // A normal start passes through several states that are not worth a line.
+    private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(15);
+
+    public static string? ReplicaProblemOf(JsonObject set) => set.Number("spec", "replicas") is not 1 and var replicas
+        ? $"it has {replicas} replicas; run `kubectl scale statefulset {set.Text("metadata", "name")} --replicas 1`"
+        : null;
+
     /// <param name="replacedUid">A pod that is about to be deleted.</param>
     /// <exception cref="UserException">It failed or timed out. The message ends in the last log lines.</exception>
     public async Task WaitAsync(CancellationToken stop, string? replacedUid = null)
@@ -23,6 +31,8 @@ internal sealed class DatabaseFollower(
         var name = AppDatabase.NameOf(store.Name, engine);
         Pod? pod = null;
         string? failure = null;
+        string? shown = null;
+        var started = TimeProvider.System.GetTimestamp();
         var hasEnded = await Poll.UntilAsync(
             HasEndedAsync, ProcessFollower.PollInterval * 2, context.Timeout, TimeProvider.System, stop);
         if (hasEnded && failure is null) return;
@@ -38,11 +48,8 @@ internal sealed class DatabaseFollower(
         {
             await onPoll(stop);
             var set = (await store.Client.GetAsync(store.KeyOf(StatefulSet.Resource, name), stop)).ToDocument();
-            if (set.Number("spec", "replicas") is not 1 and var replicas)
-            {
-                failure = $"it has {replicas} replicas; run `kubectl scale statefulset {name} --replicas 1`";
-                return true;
-            }
+            failure = ReplicaProblemOf(set);
+            if (failure is not null) return true;
 
             pod = await store.Client.FindAsync<Pod>(store.Namespace, $"{name}-0", stop);
             var isCurrent = pod is { IsAlive: true } && pod.Metadata.Uid != replacedUid
@@ -50,9 +57,15 @@ internal sealed class DatabaseFollower(
                 && pod.Metadata.Labels?.GetValueOrDefault("controller-revision-hash")
                     == set.Text("status", "updateRevision");
             if (!isCurrent) return false;
+            var waiting = ProcessFollower.WaitingReasonOf(pod, engine.Name);
+            if (!pod!.IsBound && waiting != shown && TimeProvider.System.GetElapsedTime(started) > QuietPeriod)
+            {
+                shown = waiting;
+                context.Error.WriteLine($"{engine.Name}: waiting, {waiting}");
+            }
 
             // A database that is recovering from a crash runs, but is not ready yet.
-            var isRunning = pod!.Status.ContainerStatuses.All(container => container.State.Running is not null);
+            var isRunning = pod.Status.ContainerStatuses.All(container => container.State.Running is not null);
             failure = isRunning ? null : ProcessFollower.FailureOf(pod, engine.Name);
             return pod.IsReady || failure is not null;
         }

@@ -1,11 +1,9 @@
-using System.Security.Cryptography;
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
@@ -22,13 +20,11 @@ using ControlPlane.Platform;
 namespace ControlPlane.Apps.Databases;
 
 /// <summary>Starts the databases that a release declares, under the app's lock. It never deletes data.</summary>
-/// <param name="keepLock">Called during waits.</param>
-internal sealed class DatabaseProvisioner(ReleaseContext context, Func<CancellationToken, Task> keepLock)
+internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock held)
 {
-    private AppStore Store => context.Store;
+    private readonly DatabaseRollout _rollout = new(context, held);
 
-    public static DatabaseProvisioner Of(ReleaseContext context, ReleaseLock held, ReleaseRequest request) =>
-        new(context, new ProcessFollower(context, request.Version, held).KeepLockAsync);
+    private AppStore Store => context.Store;
 
     /// <summary>Finds what must stop a release, before anything changes.</summary>
     /// <param name="config">The release's config, or null for the stored one.</param>
@@ -46,7 +42,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
             config ??= await store.ConfigAsync(null, stop);
             var secret = await store.FindOwnAsync(store.KeyOf(Secret.Resource, database.Name), stop);
             if (config.TextOrNull(database.Variable) is { } value
-                && (secret is null || value != EncodedUrlOf(database, secret)))
+                && (secret is null || !DatabaseCredentials.AreSame(value, DatabaseCredentials.UrlOf(database, secret))))
             {
                 throw new UserException($"the app's config has another {database.Variable}, which "
                     + $"databases.{database.Engine.Name} would replace. Remove that entry from {Appfile.FileName} "
@@ -84,24 +80,69 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
             }
         }
 
+        // A change of config may be the response to an outage, such as a maintenance mode.
+        var changesOnlyConfig = request.Version.Image == current?.Image && !JsonNode.DeepEquals(stored, config);
         foreach (var database in databases)
         {
-            await CreateMissingAsync(Store, database, stop, isDryRun: false);
-            await RollOutAsync(database, stop);
-            await UpdateClaimAsync(database, stop);
-            await new DatabaseBackups(context, database, keepLock).ScheduleAsync(stop);
-            var secret = await Store.Client.GetAsync(Store.KeyOf(Secret.Resource, database.Name), stop);
-            config[database.Variable] = EncodedUrlOf(database, secret);
+            var running = AppDatabase.Find(current, database.Engine);
+            var isUnchanged = JsonNode.DeepEquals(running?.Settings.Document, database.Settings.Document);
+            if (changesOnlyConfig && isUnchanged && await FindPodAsync(database, stop) is not { IsReady: true })
+            {
+                context.Error.WriteLine($"warning: {database.Engine.Name} is down, so no release process runs; see "
+                    + "`controlplane app status`");
+                request = request with { Migrates = false };
+            }
+            else await SetUrlsAsync(await StartAsync(database, stop), config, stop);
         }
 
         return request with { Config = config };
     }
 
-    private static string EncodedUrlOf(AppDatabase database, ResourceObject secret)
+    /// <returns>The database with the defaults of its claim.</returns>
+    private async Task<AppDatabase> StartAsync(AppDatabase declared, CancellationToken stop)
     {
-        var password = Convert.FromBase64String(secret.ToDocument().Text("data", AppDatabase.PasswordKey));
-        return Convert.ToBase64String(Encoding.UTF8.GetBytes(database.UrlOf(Encoding.UTF8.GetString(password))));
+        await CreateMissingAsync(Store, declared, stop, isDryRun: false);
+        var claim = await Store.Client.GetAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
+        var database = declared.On(claim.ToDocument());
+        if (database is { PredatesRoles: true, Settings.IsSuperuser: false })
+        {
+            context.Error.WriteLine("warning: databases.postgres.superuser has no effect on a database of release "
+                + "0.4; run `controlplane app db export` and `destroy`, deploy, and run `import`");
+        }
+
+        // The size comes first, because a full database cannot start. A claim can grow only once it is bound.
+        var isBound = claim.As<PersistentVolumeClaim>().Status.Phase == ClaimPhase.Bound;
+        var hasGrown = isBound && await ResizeAsync(database, claim, stop);
+        if (hasGrown && await FindPodAsync(database, stop) is { IsReady: false } failing)
+        {
+            // Its next attempt could be minutes away.
+            await Store.Client.DeleteIfExistsAsync(failing, stop);
+        }
+
+        await _rollout.RunAsync(database.Engine, database.StatefulSetOf, stop);
+        if (!isBound) await ResizeAsync(database, claim, stop);
+        var patch = new JsonObject();
+        patch.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{database.Version}";
+        await Store.Client.MergePatchAsync(claim.Key, patch, stop);
+        await new DatabaseBackups(context, database, held.KeepAsync).ScheduleAsync(stop);
+        return database;
     }
+
+    private async Task SetUrlsAsync(AppDatabase database, JsonObject config, CancellationToken stop)
+    {
+        var secret = await Store.Client.GetAsync(Store.KeyOf(Secret.Resource, database.Name), stop);
+        config[database.Variable] = DatabaseCredentials.UrlOf(database, secret);
+        foreach (var extra in database.Extra)
+        {
+            var variable = AppDatabase.VariableOf(extra);
+            var url = DatabaseCredentials.UrlOf(database, secret, extra);
+            if (DatabaseCredentials.AreSame(config.TextOrNull(variable) ?? url, url)) config[variable] = url;
+            else context.Error.WriteLine($"warning: {variable} keeps its value; unset it to use app_{extra}");
+        }
+    }
+
+    private Task<Pod?> FindPodAsync(AppDatabase database, CancellationToken stop) =>
+        Store.Client.FindAsync<Pod>(Store.Namespace, $"{database.Name}-0", stop);
 
     // A claim gets its version label once the database has started, so a first attempt that failed pins nothing.
     private static async Task RequireSameVersionAsync(AppStore store, AppDatabase database, CancellationToken stop)
@@ -122,7 +163,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
         AppStore store, AppDatabase database, CancellationToken stop, bool isDryRun)
     {
         // The policy exists before the pod does.
-        await CreateAsync(Secret.Resource, database.NewSecret(RandomNumberGenerator.GetHexString(40, lowercase: true)));
+        await CreateAsync(Secret.Resource, DatabaseCredentials.NewSecret(database));
         await CreateAsync(PersistentVolumeClaim.Resource, database.NewClaim());
         await CreateAsync(NetworkPolicyView.Resource, database.NewPolicy());
         await CreateAsync(Service.Resource, database.NewService());
@@ -139,47 +180,10 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
         }
     }
 
-    private async Task RollOutAsync(AppDatabase database, CancellationToken stop)
+    /// <returns>Whether the claim has grown.</returns>
+    private async Task<bool> ResizeAsync(AppDatabase database, ResourceObject claim, CancellationToken stop)
     {
-        var key = Store.KeyOf(StatefulSet.Resource, database.Name);
-        var before = await Store.FindOwnAsync(key, stop);
-        var oldTemplate = before?.ToDocument().Object("spec", "template");
-        var written = await Store.WriteAsync(key, database.StatefulSetOf, stop);
-        var hasChanged = !JsonNode.DeepEquals(oldTemplate, written.ToDocument().Object("spec", "template"));
-        if (hasChanged)
-        {
-            var verb = before is null ? "creating" : "restarting";
-            context.Out.WriteLine($"{database.Engine.Name}: {verb} statefulset/{database.Name}");
-        }
-
-        try
-        {
-            await new DatabaseFollower(context, database.Engine, keepLock).WaitAsync(stop);
-        }
-        catch (UserException) when (hasChanged && oldTemplate is not null)
-        {
-            // The running release needs its database, also if the new image or memory limit does not work.
-            await Store.WriteAsync(key, set =>
-            {
-                if (set is null) throw ApiErrors.NotFound(key.Resource, key.Name);
-                set["spec"]!["template"] = oldTemplate.DeepClone();
-                return set;
-            }, stop);
-            context.Error.WriteLine($"{database.Engine.Name}: returned to its previous settings");
-            throw;
-        }
-
-        if (hasChanged) context.Out.WriteLine($"{database.Engine.Name}: ready");
-    }
-
-    private async Task UpdateClaimAsync(AppDatabase database, CancellationToken stop)
-    {
-        var key = Store.KeyOf(PersistentVolumeClaim.Resource, database.Claim);
-        var patch = new JsonObject();
-        patch.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{database.Version}";
-        var claim = await Store.Client.MergePatchAsync(key, patch, stop);
-        if (!database.Settings.HasSize) return;
-
+        if (!database.Settings.HasSize) return false;
         var wanted = database.Settings.Size;
         var size = claim.ToDocument().Text("spec", "resources", "requests", "storage");
         if (Quantity.Parse(wanted) < Quantity.Parse(size))
@@ -187,10 +191,11 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, Func<Cancellat
             context.Error.WriteLine($"warning: databases.{database.Engine.Name}.size is {wanted}, but its "
                 + $"claim has {size} and cannot shrink");
         }
-        else if (Quantity.Parse(wanted) > Quantity.Parse(size))
-        {
-            var spec = new JsonObject { ["resources"] = database.NewClaim().At("spec", "resources")!.DeepClone() };
-            await Store.Client.MergePatchAsync(key, new() { ["spec"] = spec }, stop);
-        }
+
+        if (Quantity.Parse(wanted) <= Quantity.Parse(size)) return false;
+        var spec = new JsonObject { ["resources"] = database.NewClaim().At("spec", "resources")!.DeepClone() };
+        await Store.Client.MergePatchAsync(claim.Key, new() { ["spec"] = spec }, stop);
+        context.Out.WriteLine($"{database.Engine.Name}: growing from {size} to {wanted}");
+        return true;
     }
 }

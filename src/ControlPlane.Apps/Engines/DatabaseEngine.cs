@@ -21,8 +21,11 @@ internal sealed record DatabaseEngine
         VersionMin = 14,
         VersionExample = 17,
         DefaultSize = "10Gi",
-        UrlOf = (password, address) => $"postgresql://app:{password}@{address}/app?sslmode=disable",
-        Environment = [("PGDATA", $"{MountPath}/pgdata"), ("PGHOST", "/tmp"), ("PGUSER", "app"), ("PGDATABASE", "app")],
+        Environment =
+        [
+            ("PGDATA", $"{MountPath}/pgdata"), ("PGHOST", "/tmp"), ("PGUSER", "app"), ("PGDATABASE", "app"),
+            ("ADMIN_USER", "controlplane"),
+        ],
     };
 
     public static DatabaseEngine Redis { get; } = new()
@@ -34,8 +37,6 @@ internal sealed record DatabaseEngine
         VersionMin = 7,
         VersionExample = 8,
         DefaultSize = "1Gi",
-        UrlOf = (password, address) => $"redis://default:{password}@{address}/0",
-        RestartsAfterImport = true,
     };
 
     public static IReadOnlyList<DatabaseEngine> All { get; } = [Postgres, Redis];
@@ -56,31 +57,20 @@ internal sealed record DatabaseEngine
 
     public required string DefaultSize { get; init; }
 
-    /// <summary>Gets the password and <c>HOST:PORT</c>.</summary>
-    public required Func<string, string, string> UrlOf { get; init; }
-
     public IReadOnlyList<(string Name, string Value)> Environment { get; init; } = [];
 
-    public string Start => DatabaseScripts.Read($"{Name}-start");
+    public string Start => $"{DatabaseScripts.Read("lock")}\n{Script("start")}";
 
     public string? PreStop => DatabaseScripts.Find($"{Name}-pre-stop");
 
-    public string Probe => DatabaseScripts.Read($"{Name}-probe");
+    public string Probe => Script("probe");
 
-    public string Backup => DatabaseScripts.Read($"{Name}-backup");
+    public string Backup => Script("backup");
 
-    public string Shell => DatabaseScripts.Read($"{Name}-shell");
+    public static string BackupCleanup => DatabaseScripts.Read("backup-cleanup");
 
-    /// <summary>Writes a dump to standard output. <c>$1</c> is a random ID.</summary>
-    public string Export => DatabaseScripts.Read($"{Name}-export");
-
-    /// <summary>Stores and checks the dump on standard input, next to the data. <c>$2</c> is its format.</summary>
-    public string Load => DatabaseScripts.Read($"{Name}-load");
-
-    /// <summary>Replaces the data with what <see cref="Load"/> has stored under the ID <c>$1</c>.</summary>
-    public string Commit => DatabaseScripts.Read($"{Name}-commit");
-
-    public bool RestartsAfterImport { get; init; }
+    /// <summary>Returns <c>Scripts/ENGINE-STEP.sh</c>, whose first lines describe its arguments.</summary>
+    public string Script(string step) => DatabaseScripts.Read($"{Name}-{step}");
 
     public static string WithPrelude(string script) => $"{DatabaseScripts.Read("prelude")}\n{script}";
 

@@ -20,7 +20,12 @@ internal sealed record PendingRecord(string LockUid, string Release, PendingActi
     {
         var fields = document.Text("metadata", "annotations", Annotation).Split(',');
         if (fields is not [var lockUid, var release, var name, .. var arguments]) return null;
-        var action = SelectRules.Parse(name, arguments) ?? new PendingAction(name);
+        var action = (name, arguments) switch
+        {
+            (RevertTemplate.ActionName, [var revision]) => new RevertTemplate(revision),
+            (CopySchedule.ActionName, [var source]) => new CopySchedule(source),
+            _ => SelectRules.Parse(name, arguments) ?? new PendingAction(name),
+        };
         return new(lockUid, release, action);
     }
 
@@ -46,6 +51,28 @@ internal record PendingAction(string Name)
     /// <summary>Replaces the Secret's data with that of <see cref="ConfigSource"/> if the release commits.</summary>
     public static PendingAction ConfigTarget { get; } = new("config-target");
 
+    /// <summary>Marks the suspended CronJob that <see cref="CopySchedule"/> copies. It is always deleted.</summary>
+    public static PendingAction ScheduleSource { get; } = new("schedule-source");
+
+    /// <summary>Resumes a suspended CronJob if the release commits, and otherwise deletes it.</summary>
+    public static PendingAction NewSchedule { get; } = new("schedule-new");
+
     /// <summary>An argument must not contain a comma.</summary>
     public virtual string[] FormatArguments() => [];
+}
+
+/// <summary>Returns a StatefulSet to a ControllerRevision. The client removes it once the new pod is ready.</summary>
+internal sealed record RevertTemplate(string Revision) : PendingAction(ActionName)
+{
+    public const string ActionName = "template";
+
+    public override string[] FormatArguments() => [Revision];
+}
+
+/// <summary>Gives a CronJob the schedule and the template of another if the release commits.</summary>
+internal sealed record CopySchedule(string Source) : PendingAction(ActionName)
+{
+    public const string ActionName = "schedule-target";
+
+    public override string[] FormatArguments() => [Source];
 }

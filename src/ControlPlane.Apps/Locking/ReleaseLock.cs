@@ -17,6 +17,15 @@ internal sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
     public static readonly TimeSpan Duration = TimeSpan.FromSeconds(30);
 
     private ResourceObject _lease = lease;
+    private long _keptAt;
+
+    /// <summary>Renews the lock during a wait, but not at each poll: every renewal is a replicated write.</summary>
+    public async Task KeepAsync(CancellationToken stop)
+    {
+        if (TimeProvider.System.GetElapsedTime(_keptAt) < Duration / 6) return;
+        _keptAt = TimeProvider.System.GetTimestamp();
+        await RenewAsync(stop);
+    }
 
     /// <summary>Renews the lock, or takes it over. Fails with 409 or 404 if another holder has done so.</summary>
     public async Task RenewAsync(CancellationToken stop)

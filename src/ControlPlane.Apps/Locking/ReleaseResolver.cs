@@ -1,15 +1,20 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.ControllerRevisions;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Deployments;
 
 namespace ControlPlane.Apps.Locking;
@@ -29,6 +34,78 @@ internal sealed class ReleaseResolver(IResourceClient client, ResourceObject lea
         var committed = releases.Items.Select(release => release.Name).ToHashSet();
         await UndoAsync(query, committed, stop);
         await ApplyPendingAsync(query, committed, stop);
+        await RevertDatabasesAsync(query, stop);
+        await ResolveSchedulesAsync(query, committed, stop);
+    }
+
+    private async Task RevertDatabasesAsync(ListQuery query, CancellationToken stop)
+    {
+        foreach (var (set, record) in await OptionalRecordsAsync(StatefulSet.Resource, query, stop))
+        {
+            var patch = new JsonArray(Remove(PathOf(PendingRecord.Annotation)));
+            var revision = record.Action is RevertTemplate { Revision: [_, ..] name }
+                ? await client.FindAsync(new ResourceKey(ControllerRevision.Resource, set.Namespace, name), stop)
+                : null;
+            if (revision?.As<ControllerRevision>().Metadata.ControllerRef?.Uid == set.Uid
+                && revision.ToDocument().Object("data", "spec", "template")?.DeepClone() is JsonObject template)
+            {
+                template.Remove("$patch");
+                patch.Add(Set("/spec/template", template));
+            }
+
+            await PatchAsync(set, patch, stop);
+        }
+    }
+
+    private async Task ResolveSchedulesAsync(ListQuery query, HashSet<string> committed, CancellationToken stop)
+    {
+        var pending = await OptionalRecordsAsync(CronJob.Resource, query, stop);
+        var sources = pending.Where(one => one.Record.Action == PendingAction.ScheduleSource)
+            .ToDictionary(one => one.Stored.Name, one => one.Stored);
+        foreach (var (job, record) in pending.Where(one => !sources.ContainsKey(one.Stored.Name)))
+        {
+            var isCommitted = committed.Contains(record.Release);
+            var patch = new JsonArray(Remove(PathOf(PendingRecord.Annotation)));
+            if (record.Action == PendingAction.NewSchedule) patch.Add(Set("/spec/suspend", false));
+            if (isCommitted && record.Action is CopySchedule copy && sources.TryGetValue(copy.Source, out var source))
+            {
+                var spec = source.ToDocument()["spec"]!.DeepClone();
+                spec["suspend"] = job.ToDocument().Flag("spec", "suspend") == true;
+                patch.Add(Set("/spec", spec));
+            }
+
+            var isDeleted = record.Action == (isCommitted ? PendingAction.Obsolete : PendingAction.NewSchedule);
+            if (isDeleted) await DeleteAsync(job, stop);
+            else await PatchAsync(job, patch, stop);
+        }
+
+        foreach (var source in sources.Values) await DeleteAsync(source, stop);
+    }
+
+    private async Task<List<(ResourceObject Stored, PendingRecord Record)>> OptionalRecordsAsync(
+        ResourceDescriptor kind, ListQuery query, CancellationToken stop)
+    {
+        try
+        {
+            return RecordsIn((await client.ListAsync(kind, query, stop)).Items);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            // A role for apps without schedules and databases need not have these kinds.
+            return [];
+        }
+    }
+
+    private List<(ResourceObject Stored, PendingRecord Record)> RecordsIn(IEnumerable<ResourceObject> items)
+    {
+        var pending = new List<(ResourceObject Stored, PendingRecord Record)>();
+        foreach (var stored in items)
+        {
+            var record = PendingRecord.Read(stored.ToDocument());
+            if (record is not null && record.LockUid == lease.Uid) pending.Add((stored, record));
+        }
+
+        return pending;
     }
 
     private async Task UndoAsync(ListQuery query, HashSet<string> committed, CancellationToken stop)
@@ -67,12 +144,7 @@ internal sealed class ReleaseResolver(IResourceClient client, ResourceObject lea
     private async Task ApplyPendingAsync(ListQuery query, HashSet<string> committed, CancellationToken stop)
     {
         var lists = await Task.WhenAll(KindsWithPendingRecords.Select(kind => client.ListAsync(kind, query, stop)));
-        var pending = new List<(ResourceObject Stored, PendingRecord Record)>();
-        foreach (var stored in lists.SelectMany(list => list.Items))
-        {
-            var record = PendingRecord.Read(stored.ToDocument());
-            if (record is not null && record.LockUid == lease.Uid) pending.Add((stored, record));
-        }
+        var pending = RecordsIn(lists.SelectMany(list => list.Items));
 
         // The source goes last: it keeps its record until the target has been written.
         ResourceObject? source = pending.FindLast(one => one.Record.Action == PendingAction.ConfigSource).Stored;

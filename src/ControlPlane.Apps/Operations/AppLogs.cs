@@ -1,4 +1,5 @@
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
@@ -16,8 +17,9 @@ internal static class AppLogs
         // A first deploy that failed has pods, but no release.
         if (!(await ContainersAsync()).Any())
         {
-            var processes = (await app.Store.CurrentAsync(stop)).Version.Processes;
-            if (only is not null && !processes.ContainsKey(only)) throw AppReports.NoProcess(only, processes.Keys);
+            var version = (await app.Store.CurrentAsync(stop)).Version;
+            string[] known = [.. version.Processes.Keys, .. version.Settings.Databases.Select(one => one.Engine.Name)];
+            if (only is not null && !known.Contains(only)) throw AppReports.NoProcess(only, known);
         }
 
         var output = app.Terminal.Out.Unescaped;
@@ -30,7 +32,8 @@ internal static class AppLogs
             from pod in (await app.Store.ListAsync(Pod.Resource, stop)).Select(one => one.As<Pod>())
             from status in pod.Status.ContainerStatuses
             where pod.Status.Phase != PodPhase.Pending && status.Name == (only ?? status.Name)
-                && status.Name == pod.Metadata.Labels?.GetValueOrDefault(AppVersion.ProcessLabel)
+            where status.Name == pod.Metadata.Labels?.GetValueOrDefault(AppVersion.ProcessLabel)
+                || (only is not null && only == pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Database))
             select (pod, status);
 
         async Task<bool> OpenNewAsync()

@@ -42,7 +42,8 @@ internal static class AppReports
     public static async Task StatusAsync(AppSession app, bool isJson, CancellationToken stop)
     {
         var status = await StatusOfAsync(app.Store, stop);
-        if (status.Count("processes") == 0) await app.Store.CurrentAsync(stop);
+        status["databases"] = await new DatabaseReport(app, stop).ReadAsync();
+        if (status.Count("processes") + status.Count("databases") == 0) await app.Store.CurrentAsync(stop);
         var traffic = status["url"] is null ? null : await TrafficOfAsync(app, stop);
         if (isJson)
         {
@@ -54,6 +55,7 @@ internal static class AppReports
         Print(app.Terminal, false, [status], "name", "release", "url");
         app.Terminal.Out.WriteLine();
         Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "command");
+        PrintDatabases(app.Terminal, [.. status.Items("databases")]);
         if (traffic?.Describe() is not { } cells) return;
         app.Terminal.Out.WriteLine();
         var row = new JsonObject();
@@ -134,6 +136,16 @@ internal static class AppReports
             ["hosts"] = new JsonArray([.. AppVersion.HostsOf(ingress?.ToDocument()).Select(host => (JsonNode)host)]),
             ["processes"] = new JsonArray([.. processes]),
         };
+    }
+
+    private static void PrintDatabases(Terminal terminal, List<JsonObject> databases)
+    {
+        if (databases.Count == 0) return;
+        var rows = databases.ConvertAll(DatabaseReport.CellsOf);
+        terminal.Out.WriteLine();
+        Print(terminal, false, rows, [.. rows[0].Select(cell => cell.Key)]);
+        terminal.Error.WriteLines(databases.SelectMany(
+            row => row.Texts("warnings"), (row, warning) => $"warning: {row.Text("database")}: {warning}"));
     }
 
     private static void Print(Terminal terminal, bool isJson, IEnumerable<JsonObject> rows, params string[] columns)

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -72,7 +73,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     public async Task<int> ShellAsync(string[] arguments, CancellationToken stop)
     {
         await WaitAsync(null, stop);
-        var command = DatabaseEngine.CommandOf(Engine.Shell, arguments);
+        var command = DatabaseEngine.CommandOf(Engine.Script("shell"), arguments);
         return await AppRun.OnTerminalAsync(
             App, (pod, openInput, output) => pod.ExecAsync(PodKey, Engine.Name, command, openInput, output, stop));
     }
@@ -90,7 +91,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         {
             await using (file)
             {
-                await RunAsync(Engine.Export, [id], Stream.Null, file, $"{path} was not written", stop);
+                await RunAsync("export", [id], Stream.Null, file, $"{path} was not written", stop);
             }
 
             AtomicFile.Publish(temporary, path, Durability.PowerLoss);
@@ -103,24 +104,54 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         App.Terminal.Out.WriteLine($"Exported {ByteSize.Format(new FileInfo(path).Length)} to {path}");
     }
 
-    public async Task ImportAsync(DatabaseDump dump, CancellationToken stop)
+    /// <summary>Restarts the database, with the scripts of this release.</summary>
+    public async Task RestartAsync(CancellationToken stop)
     {
-        // Two commands, because the first also sees the end of its input if this client is killed.
-        await WaitAsync(null, stop);
-        var id = NewId();
-        var advice = dump.Format == "sql" ? ". If it names other roles, dump it with -Fc or --no-owner --no-acl" : "";
-        var outcome = $"the data is unchanged{advice}";
-        await RunAsync(Engine.Load, [id, dump.Format], dump.Content, Stream.Null, outcome, stop);
-        await RunAsync(Engine.Commit, [id], Stream.Null, Stream.Null, "check the data, and import it again", stop);
-        if (Engine.RestartsAfterImport)
+        var held = await (await App.ReleaserAsync(stop)).LockAsync(stop);
+        try
         {
-            var old = await Store.Client.GetAsync(PodKey, stop);
-            await Store.DeleteAsync(PodKey, stop);
-            await WaitAsync(old.Uid, stop);
+            await new DatabaseRollout(await App.ContextAsync(stop), held).RunAsync(Engine, Restarted, stop);
+        }
+        catch (Exception failure) when (failure is UserException or ApiException)
+        {
+            await held.UnlockAsync(stop);
+            throw;
         }
 
-        App.Terminal.Out.WriteLine($"Imported {ByteSize.Format(dump.Content.Length)} into {Engine.Name}");
+        await held.UnlockAsync(stop);
+
+        JsonObject Restarted(JsonObject? set)
+        {
+            DatabaseTemplate.Update(set ?? throw Missing(Store, Engine), Engine);
+            var annotations = set.Object("spec", "template")!.Metadata().ObjectOrNew("annotations");
+            annotations[AppVersion.RestartAnnotation] = TimeProvider.System.GetUtcNow().UtcDateTime.ToString("O");
+            return set;
+        }
     }
+
+    /// <summary>Waits until the database is ready, and restarts it first if its scripts are outdated.</summary>
+    public async Task RequireCurrentScriptsAsync(CancellationToken stop)
+    {
+        var key = Store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(Store.Name, Engine));
+        var set = await Store.Client.GetAsync(key, stop);
+        if (DatabaseTemplate.IsOutdated(set.ToDocument())) await RestartAsync(stop);
+        await WaitAsync(null, stop);
+    }
+
+    public async Task ReplacePodAsync(CancellationToken stop)
+    {
+        var old = await Store.Client.GetAsync(PodKey, stop);
+        await Store.DeleteAsync(PodKey, stop);
+        await WaitAsync(old.Uid, stop);
+    }
+
+    /// <param name="step"><c>import</c> or <c>restore</c>.</param>
+    public string UndoCommandOf(string step) =>
+        $"controlplane app db undo {Engine.Name} {step} -a {Store.Name} -n {Store.Namespace}";
+
+    /// <summary>Deletes the data from before the last restore.</summary>
+    public Task DiscardPreviousAsync(CancellationToken stop) =>
+        Store.DeleteAsync(Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Claim)), stop);
 
     public Task BackUpAsync(CancellationToken stop) => VolumeCopyFollower.CopyAsync(
         App.Cluster, VolumeBackup.Resource, new JsonObject { ["claim"] = Claim }, null, App.Terminal, stop);
@@ -143,17 +174,23 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         return backup;
     }
 
-    public async Task RestoreAsync(VolumeBackup backup, CancellationToken stop)
+    /// <param name="backup">Null for the data from before the last restore.</param>
+    /// <param name="confirm">Called after the warnings, and before anything changes.</param>
+    public async Task RestoreAsync(VolumeBackup? backup, Func<Task> confirm, CancellationToken stop)
     {
+        var notice = new ReplacementNotice(App.Cluster, Claim, App.Terminal);
+        await notice.PrintBeforeAsync(isUndo: backup is null, stop);
+        await confirm();
         var old = await Store.Client.FindAsync(PodKey, stop);
         var spec = new JsonObject
         {
             ["claim"] = Claim,
-            ["backup"] = backup.Metadata.Name,
-            ["backupNamespace"] = backup.Metadata.Namespace,
+            ["backup"] = backup?.Metadata.Name ?? PreviousClaim.NameOf(Claim),
+            ["backupNamespace"] = backup?.Metadata.Namespace,
             ["replace"] = true,
         };
         await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
+        await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
 
         // A pod without a node is not replaced.
         await WaitAsync(old?.As<Pod>().IsBound == true ? old.Uid : null, stop);
@@ -165,17 +202,19 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
             + $"\"databases: {{{engine.Name}: {{version: {engine.VersionExample}}}}}\" to "
             + $"{Appfile.FileName}, and deploy");
 
-    private static string NewId() => RandomNumberGenerator.GetHexString(8, lowercase: true);
+    public static string NewId() => RandomNumberGenerator.GetHexString(8, lowercase: true);
 
-    private async Task WaitAsync(string? replacedUid, CancellationToken stop) =>
+    public async Task WaitAsync(string? replacedUid, CancellationToken stop) =>
         await new DatabaseFollower(await App.ContextAsync(stop), Engine, _ => Task.CompletedTask)
             .WaitAsync(stop, replacedUid);
 
-    private async Task RunAsync(
-        string script, string[] arguments, Stream input, Stream output, string consequence, CancellationToken stop)
+    /// <summary>Runs one of the engine's scripts in the pod.</summary>
+    /// <param name="consequence">Ends the message of a failure.</param>
+    public async Task RunAsync(
+        string step, string[] arguments, Stream input, Stream output, string consequence, CancellationToken stop)
     {
         var pod = new OneOffPod(App.Cluster, Store, App.Terminal, App.Timeout);
-        var command = DatabaseEngine.CommandOf(script, arguments);
+        var command = DatabaseEngine.CommandOf(Engine.Script(step), arguments);
         var code = await pod.ExecAsync(PodKey, Engine.Name, command, () => input, output, stop);
         if (code == 0) return;
         throw new UserException($"the command in pod/{PodKey.Name} exited with {code}; {consequence}");

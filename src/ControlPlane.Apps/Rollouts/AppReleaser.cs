@@ -56,7 +56,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
             request = request with { Version = baseline.Complete(request.Version) };
             await AppRollout.ValidateAsync(Store, request.Version, stop);
-            var databases = DatabaseProvisioner.Of(context, held, request);
+            var databases = new DatabaseProvisioner(context, held);
             request = await databases.ProvideAsync(request, current?.Version, stop);
             var version = request.Version with { ConfigSecret = await SnapshotAsync(request.Config, stop) };
             var changesConfig = !JsonNode.DeepEquals(await Store.ConfigAsync(null, stop), request.Config);
@@ -67,6 +67,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             rollout = new(context, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
             await rollout.RunAsync(request.Migrates, stop);
             deleted = await rollout.PrepareCommitAsync(changesConfig, stop);
+            await ScheduleWriter.PrepareCommitAsync(Store, release, held, stop);
             await held.RenewAsync(stop);
 
             // The commit point: once the ConfigMap exists, the controller finishes the release instead of reverting it.

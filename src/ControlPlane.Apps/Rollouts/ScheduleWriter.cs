@@ -1,6 +1,9 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
@@ -15,27 +18,89 @@ internal static class ScheduleWriter
     public static Task ValidateAsync(AppStore store, AppVersion app, CancellationToken stop) =>
         WriteAsync(store, app, stop, isDryRun: true);
 
+    /// <summary>Records what the commit changes, so that the controller can finish for a lost client.</summary>
+    public static async Task PrepareCommitAsync(
+        AppStore store, AppRelease release, ReleaseLock held, CancellationToken stop)
+    {
+        var app = release.Version;
+        if (app.Settings.Schedules.Count == 0 && !HasSchedules(await store.ReleasesAsync(stop))) return;
+        foreach (var schedule in app.Settings.Schedules)
+        {
+            await held.KeepAsync(stop);
+            var existing = await store.FindOwnAsync(store.KeyOf(CronJob.Resource, app.NameOf(schedule.Name)), stop);
+            var wanted = AppSchedules.CronJobOf(app, schedule, existing?.ToDocument());
+            wanted["spec"]!["suspend"] = true;
+            if (existing is null) await CreateAsync(wanted, PendingAction.NewSchedule);
+            else if (await StageAsync(wanted) is { } source) await RecordAsync(existing.Name, new CopySchedule(source));
+        }
+
+        foreach (var name in await ObsoleteAsync(store, app, stop)) await RecordAsync(name, PendingAction.Obsolete);
+
+        // As an object, and unlike an annotation, the new template passes admission with the user's permissions.
+        async Task<string?> StageAsync(JsonObject wanted)
+        {
+            var staged = store.NewObject("batch/v1", "CronJob", "");
+            staged.Metadata().Remove("name");
+            staged.Metadata()["generateName"] = "next-schedule-";
+            staged["spec"] = wanted["spec"]!.DeepClone();
+            try
+            {
+                return await CreateAsync(staged, PendingAction.ScheduleSource);
+            }
+            catch (ApiException denied) when (denied.Status.Code == 403)
+            {
+                // A quota has no room for it, so only SyncAsync updates this schedule.
+                return null;
+            }
+        }
+
+        async Task<string> CreateAsync(JsonObject job, PendingAction action) =>
+            (await store.CreateAsync(CronJob.Resource, held.WithPending(job, release.ObjectName, action), stop)).Name;
+
+        Task RecordAsync(string name, PendingAction action) => store.WriteAsync(store.KeyOf(CronJob.Resource, name),
+            job =>
+            {
+                if (job is null) throw new UserException($"cronjob/{name} was deleted during the release; try again");
+
+                // A server of 0.4 leaves the new schedule of a lost client suspended.
+                var isUnfinished = PendingRecord.Read(job)?.Action == PendingAction.NewSchedule;
+                var next = isUnfinished && action is CopySchedule ? PendingAction.NewSchedule : action;
+                return held.WithPending(job, release.ObjectName, next);
+            }, stop);
+    }
+
     /// <summary>Call it after the release's commit, so that no schedule runs a version that fails.</summary>
     public static async Task SyncAsync(AppStore store, AppVersion app, TerminalWriter output, CancellationToken stop)
     {
-        // An app that has never had a schedule needs no access to CronJobs.
         var releases = await store.ReleasesAsync(stop);
-        if (!releases.Exists(release => release.Version.Settings.Schedules.Count > 0)) return;
+        if (!HasSchedules(releases)) return;
         await WriteAsync(store, app, stop, isDryRun: false);
         foreach (var schedule in app.Settings.Schedules)
         {
             output.WriteLine($"{schedule.Name}: cronjob/{app.NameOf(schedule.Name)} runs at \"{schedule.Schedule}\"");
         }
 
-        foreach (var job in await store.ListAsync(CronJob.Resource, stop))
+        foreach (var name in await ObsoleteAsync(store, app, stop))
         {
-            // A user's own CronJob may have the app's label, or be a copy under another name.
-            var name = job.ToDocument().Text("metadata", "labels", AppLabels.Schedule);
-            if (job.Name != app.NameOf(name) || app.Settings.FindSchedule(name) is not null) continue;
-            await store.DeleteAsync(job.Key, stop);
-            output.WriteLine($"Deleted cronjob/{job.Name}, whose schedule is not in {Appfile.FileName}");
+            await store.DeleteAsync(store.KeyOf(CronJob.Resource, name), stop);
         }
+
+        var former = releases.SkipLast(1).LastOrDefault()?.Version.Settings.Schedules ?? [];
+        output.WriteLines(former.Where(one => app.Settings.FindSchedule(one.Name) is null)
+            .Select(one => $"Deleted cronjob/{app.NameOf(one.Name)}, whose schedule is not in {Appfile.FileName}"));
     }
+
+    // An app that has never had a schedule needs no access to CronJobs.
+    private static bool HasSchedules(List<AppRelease> releases) =>
+        releases.Exists(release => release.Version.Settings.Schedules.Count > 0);
+
+    // A user's own CronJob may have the app's label, or be a copy under another name.
+    private static async Task<IEnumerable<string>> ObsoleteAsync(
+        AppStore store, AppVersion app, CancellationToken stop) =>
+        from job in await store.ListAsync(CronJob.Resource, stop)
+        let name = job.ToDocument().Text("metadata", "labels", AppLabels.Schedule)
+        where job.Name == app.NameOf(name) && app.Settings.FindSchedule(name) is null
+        select job.Name;
 
     private static async Task WriteAsync(AppStore store, AppVersion app, CancellationToken stop, bool isDryRun)
     {

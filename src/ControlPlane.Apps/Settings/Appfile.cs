@@ -22,6 +22,7 @@ internal static partial class Appfile
         }
 
         var settings = AppSettings.Validate(Parse(directory), [.. processes]);
+        RailsDatabases.AddTo(settings, directory);
         return settings.Name is null ? settings : settings.WithDirectoryName(Path.GetFileName(directory));
     }
 

@@ -11,6 +11,11 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
 {
     public const string Section = "databases";
 
+    /// <summary>Not a field of the file: the default of <c>extra</c>, from <see cref="RailsDatabases"/>.</summary>
+    public const string DetectedKey = "detectedExtra";
+
+    private const int NamesMax = 50;
+
     private static readonly SettingRule[] Rules =
     [
         SettingRule.Any("version"),
@@ -23,6 +28,29 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
             $"{SettingRule.CronExpected}, or false"),
         new("variable", value => VariableName().IsMatch(value.Text()), "a variable name such as DATABASE_URL"),
     ];
+
+    // The names reach SQL and the shell, so their syntax is narrow.
+    private static readonly SettingRule[] PostgresRules =
+    [
+        .. Rules,
+        new("extensions", value => AreNames(value, ExtensionName()), $"at most {NamesMax} names, such as [citext]"),
+        new("superuser", value => value.Flag() is not null, "true or false"),
+        new("scheme", value => value.Text() is "postgres" or "postgresql", "postgres or postgresql"),
+        new("extra", value => AreNames(value, ExtraName()),
+            $"at most {NamesMax} names of lowercase letters and digits, such as [cache, queue]"),
+    ];
+
+    public List<string> Extensions => Document.Texts("extensions");
+
+    /// <summary>Null for the default, which the cluster has set on the claim.</summary>
+    public bool? IsSuperuser => Document.Flag("superuser");
+
+    public string Scheme => Document.TextOrNull("scheme") ?? "postgresql";
+
+    /// <summary>The names of further databases in the same server, or null if the field is not set.</summary>
+    public List<string>? Extra => Document["extra"] is null ? null : Document.Texts("extra");
+
+    public List<string> DetectedExtra => Document.Texts(DetectedKey);
 
     /// <summary>The major version.</summary>
     public long Version => Document.Number("version") ?? 0;
@@ -74,7 +102,7 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
 
     private void Validate(string path)
     {
-        SettingRule.Validate(Document, path, Rules);
+        SettingRule.Validate(Document, path, Engine == DatabaseEngine.Postgres ? PostgresRules : Rules);
         if (!int.TryParse(Document["version"]?.ToString(), out var version) || version < Engine.VersionMin)
         {
             throw SettingRule.Invalid($"{path}.version", Document["version"],
@@ -88,6 +116,15 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
             throw SettingRule.Invalid($"{path}.{key}", bytes, SettingRule.BytesExpected);
         }
     }
+
+    private static bool AreNames(JsonNode value, Regex syntax) =>
+        value is JsonArray { Count: <= NamesMax } list && list.All(item => syntax.IsMatch(item.Text()));
+
+    [GeneratedRegex(@"^[a-z][a-z0-9_-]{0,62}\z")]
+    private static partial Regex ExtensionName();
+
+    [GeneratedRegex(@"^[a-z][a-z0-9]{0,39}\z")]
+    private static partial Regex ExtraName();
 
     [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_]*\z")]
     private static partial Regex VariableName();

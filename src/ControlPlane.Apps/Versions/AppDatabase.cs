@@ -14,6 +14,8 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
 {
     public const string PasswordKey = "password";
 
+    private const string TlsKey = "tls.pem";
+
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/database-settings";
 
@@ -32,6 +34,16 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
 
     public string Variable => Settings.Variable;
 
+    public string Host => $"{Name}.{Namespace}.svc";
+
+    /// <summary>Whether release 0.4 created it, whose role <c>app</c> always stays a superuser.</summary>
+    public bool PredatesRoles { get; private init; }
+
+    /// <summary>The names of further databases in the same server.</summary>
+    public List<string> Extra => Settings.Extra ?? (PredatesRoles ? [] : Settings.DetectedExtra);
+
+    private bool IsSuperuserByDefault { get; init; } = true;
+
     public static string NameOf(string app, DatabaseEngine engine) => $"{app}-{engine.Name}";
 
     public static List<AppDatabase> AllOf(AppVersion? app) =>
@@ -40,16 +52,36 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
     public static AppDatabase? Find(AppVersion? app, DatabaseEngine engine) =>
         AllOf(app).Find(database => database.Engine == engine);
 
-    public string UrlOf(string password) => Engine.UrlOf(password, $"{Name}.{Namespace}.svc:{Engine.Port}");
+    /// <param name="claim">The stored claim, which records how the database was created.</param>
+    public AppDatabase On(JsonObject claim) => this with
+    {
+        PredatesRoles = claim.At("metadata", "annotations", DatabaseAnnotations.Scripts) is null,
+        IsSuperuserByDefault = claim.Text("metadata", "annotations", DatabaseAnnotations.Superuser) != "false",
+    };
+
+    /// <summary>The name under which Rails looks for the URL of one of <see cref="Extra"/>.</summary>
+    public static string VariableOf(string extra) => $"{extra.ToUpperInvariant()}_DATABASE_URL";
+
+    /// <param name="extra">Null for the main database.</param>
+    public string UrlOf(string password, string? extra = null)
+    {
+        if (Engine == DatabaseEngine.Redis) return $"redis://default:{password}@{Host}:{Engine.Port}/0";
+
+        // With any other mode, node-postgres would reject the self-signed certificate.
+        var database = extra is null ? "app" : $"app_{extra}";
+        return $"{Settings.Scheme}://app:{password}@{Host}:{Engine.Port}/{database}?sslmode=disable";
+    }
 
     /// <summary>Returns the objects of a first deploy, without the Secret.</summary>
     public IEnumerable<JsonObject> NewObjects() => [NewClaim(), NewPolicy(), NewService(), StatefulSetOf(null)];
 
-    public JsonObject NewSecret(string password)
+    /// <param name="tlsPem">A certificate and its key, or null.</param>
+    public JsonObject NewSecret(string password, string? tlsPem)
     {
         var secret = NewObject("v1", "Secret", Name);
         secret["immutable"] = true;
         secret.ObjectOrNew("data")[PasswordKey] = Convert.ToBase64String(Encoding.UTF8.GetBytes(password));
+        if (tlsPem is not null) secret["data"]![TlsKey] = Convert.ToBase64String(Encoding.UTF8.GetBytes(tlsPem));
         return secret;
     }
 
@@ -57,6 +89,7 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
     public JsonObject NewClaim()
     {
         var claim = NewObject("v1", "PersistentVolumeClaim", Claim);
+        claim.Metadata().ObjectOrNew("annotations")[DatabaseAnnotations.Scripts] = $"{DatabaseTemplate.Revision}";
         var spec = claim.ObjectOrNew("spec");
         spec.SetTexts("accessModes", ["ReadWriteOnce"]);
         spec.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = Settings.Size;
@@ -88,6 +121,7 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
         var set = existing ?? NewStatefulSet();
         set.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{Version}";
         var template = set.ObjectOrNew("spec").ObjectOrNew("template");
+        var before = template.DeepClone();
         var annotations = template.Metadata().ObjectOrNew("annotations");
         var old = JsonNode.Parse(annotations.TextOrNull(SettingsAnnotation) ?? "{}");
         var wanted = new JsonObject
@@ -100,8 +134,7 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
         annotations[SettingsAnnotation] = wanted.ToJsonString();
 
         var pod = template.ObjectOrNew("spec");
-        var containers = pod.Items("containers").ToList();
-        var container = containers.Find(one => one.Text("name") == Engine.Name) ?? containers[0];
+        var container = DatabaseTemplate.ContainerOf(set, Engine);
         bool HasChanged(string key) => wanted.Text(key) != old.TextOrNull(key);
         if (HasChanged("version"))
         {
@@ -113,6 +146,14 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
         if (HasChanged("image")) container["image"] = Settings.Image;
         if (HasChanged("cpu")) AppVersion.SetCpu(container, Settings.CpuRequest);
         if (HasChanged("memory")) AppVersion.SetMemory(container, Settings.MemoryRequest, Settings.MemoryLimit);
+        var isSuperuser = PredatesRoles || (Settings.IsSuperuser ?? IsSuperuserByDefault);
+        DatabaseTemplate.SetVariable(container, "APP_ROLE", isSuperuser ? "" : "nosuperuser");
+        DatabaseTemplate.SetVariable(container, "EXTENSIONS", string.Join(' ', Settings.Extensions));
+        var extra = Extra.Distinct().Select(name => $"app_{name}");
+        DatabaseTemplate.SetVariable(container, "EXTRA_DATABASES", string.Join(' ', extra));
+
+        // New scripts alone are no reason for a deploy to restart a database.
+        if (!JsonNode.DeepEquals(before, template)) DatabaseTemplate.Update(set, Engine);
         return set;
     }
 
@@ -156,24 +197,14 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
              "volumeMounts": [{"name": "data", "mountPath": "{{DatabaseEngine.MountPath}}"},
                {"name": "tmp", "mountPath": "/tmp"}, {"name": "shm", "mountPath": "/dev/shm"}]}
             """)!.AsObject();
-        SetCommand(container, Engine.Start);
-        SetCommand(container.ObjectOrNew("startupProbe").ObjectOrNew("exec"), Engine.Probe);
-        if (Engine.PreStop is { } preStop)
-        {
-            SetCommand(container.ObjectOrNew("lifecycle").ObjectOrNew("preStop").ObjectOrNew("exec"), preStop);
-        }
-
         var password = new JsonObject { ["secretKeyRef"] = new JsonObject { ["name"] = Name, ["key"] = PasswordKey } };
         AppVersion.SetItem(container, "env", Engine.PasswordVariable, "valueFrom", password);
-        foreach (var (name, value) in Engine.Environment) SetVariable(name, value);
-        SetVariable("CONTROLPLANE_BACKUP_HOOK", DatabaseEngine.WithPrelude(Engine.Backup));
-        SetVariable("CONTROLPLANE_BACKUP_DIR", DatabaseEngine.SnapshotDirectory);
+        if (Engine != DatabaseEngine.Postgres) return container;
+
+        // The Secret outlasts `app db destroy`, and one of release 0.4 has no certificate.
+        var tls = new JsonObject { ["name"] = Name, ["key"] = TlsKey, ["optional"] = true };
+        AppVersion.SetItem(container, "env", "TLS_PEM", "valueFrom", new JsonObject { ["secretKeyRef"] = tls });
         return container;
-
-        void SetVariable(string name, string value) => AppVersion.SetItem(container, "env", name, "value", value);
-
-        static void SetCommand(JsonObject owner, string script) =>
-            owner.SetTexts("command", DatabaseEngine.CommandOf(script));
     }
 
     private JsonObject Labels() => new() { [AppLabels.App] = App, [AppLabels.Database] = Engine.Name };

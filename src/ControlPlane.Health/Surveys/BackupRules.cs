@@ -2,11 +2,13 @@ using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;
 
-/// <summary>The rules about the backups of the cluster and of its claims.</summary>
+/// <summary>The rules about the backups of the cluster, and about the data of its claims.</summary>
 internal static class BackupRules
 {
     private const string LastSuccess = "controlplane_backup_last_success_timestamp_seconds";
     private const string Stale = "controlplane_volume_backup_stale", Missing = "controlplane_volume_backup_missing";
+    private const string Checked = "controlplane_volume_backup_checked";
+    private const string NodeDeleted = "controlplane_volume_node_deleted";
     private const string ReadError = "read the error: kubectl get configmap -n kube-system controlplane-backup -o yaml";
 
     // A missed backup starts at once, and a failed one is retried within five minutes.
@@ -20,6 +22,10 @@ internal static class BackupRules
         SurveyRule.OfLeader("claim-backup", DoctorCheck.Backup, OfClaims, HasStateOf),
         SurveyRule.ForDoctorOnly("claim-backup-failed", DoctorCheck.Backup, FailedClaims,
             because: "BackupProblems reports it without waiting for a survey"),
+        SurveyRule.OfLeader("claim-node", DoctorCheck.Disks, StrandedClaims,
+            (leader, _) => leader[Checked] == 1 && leader.IsComplete(NodeDeleted)),
+        SurveyRule.ForDoctorOnly("database-scripts", DoctorCheck.Versions, OutdatedDatabases,
+            because: "it is a step of an upgrade, of which every deploy warns too"),
         SurveyRule.OfLeader("backup", DoctorCheck.Backup, OfCluster),
         SurveyRule.ForDoctorOnly("backup-failed", DoctorCheck.Backup, Failed,
             because: "ServerProblems reports it without waiting for a survey"),
@@ -77,13 +83,32 @@ internal static class BackupRules
         }
     }
 
+    private static IEnumerable<Symptom> StrandedClaims(Scrape leader) =>
+        ClaimsWith(leader, NodeDeleted).Select(claim => new Symptom($"claim {claim}", "is on a node that was deleted",
+            $"bring the host back, or run: controlplane volume restore -n {claim.Replace('/', ' ')} --replace")
+        {
+            Key = claim,
+            Severity = ProblemSeverity.Error,
+        });
+
+    private static IEnumerable<Symptom> OutdatedDatabases(ClusterSurvey survey)
+    {
+        if (survey.Foremost is not { } leader) yield break;
+        foreach (var name in ClaimsWith(leader, "controlplane_database_outdated"))
+        {
+            if (name.Split('/') is not [var team, var app, var engine]) continue;
+            yield return new($"{engine} of app {team}/{app}", "has old scripts, so a second pod would corrupt its data",
+                $"controlplane app db restart {engine} -a {app} -n {team}");
+        }
+    }
+
     private static IEnumerable<Symptom> FailedClaims(ClusterSurvey survey) => survey.Foremost is not { } leader ? [] :
         from claim in ClaimsWith(leader, "controlplane_volume_backup_failing").Except(ClaimsWith(leader, Stale))
         select new Symptom($"the latest backup of claim {claim}", "failed or is incomplete", ReadMessageOf(claim));
 
     // A new leader has no series until it has checked the claims.
     private static bool HasStateOf(Scrape leader, string claim) => leader.Series(Stale).Contains((claim, 0))
-        || (leader["controlplane_volume_backup_checked"] == 1
+        || (leader[Checked] == 1
             && leader.IsComplete(Stale) && leader.IsComplete(Missing));
 
     private static IEnumerable<string> ClaimsWith(Scrape leader, string metric) =>

@@ -8,6 +8,7 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
 {
     // A variable, because an annotation would let anyone who can patch a pod run commands in it.
     private const string HookVariable = "CONTROLPLANE_BACKUP_HOOK", DirectoryVariable = "CONTROLPLANE_BACKUP_DIR";
+    private const string CleanupVariable = "CONTROLPLANE_BACKUP_CLEANUP";
 
     private readonly HashSet<string> _preparedPodUids = [];
 
@@ -28,6 +29,28 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
 
         return directories.Count < 2 ? directories.SingleOrDefault()
             : throw new VolumeCopyException($"the hooks of claim {claim} differ in {DirectoryVariable}; use one value");
+    }
+
+    /// <summary>Lets the pods whose hook has run delete what it wrote.</summary>
+    /// <param name="execute">As for <see cref="RunAsync"/>.</param>
+    /// <returns>A problem, or null.</returns>
+    public async Task<string?> CleanUpAsync(Func<Pod, string, string, Task> execute)
+    {
+        var cleanups =
+            from pod in await operation.Objects.PodsOfAsync(operation.Namespace, claim)
+            where _preparedPodUids.Contains(pod.Metadata.Uid) && pod.IsAlive
+            from container in ContainersOf(pod)
+            where container.Env.Any(variable => variable.Name == CleanupVariable)
+            select (pod, container.Name);
+        try
+        {
+            foreach (var (pod, container) in cleanups) await execute(pod, container, $"eval \"${CleanupVariable}\"");
+            return null;
+        }
+        catch (VolumeCopyException failure)
+        {
+            return $"after the backup, {failure.Message}";
+        }
     }
 
     /// <summary>Runs the copy, and fails if a pod whose hook did not run had the claim at any time during it.</summary>

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -14,7 +15,7 @@ using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Volumes;
 
-/// <summary>Starts scheduled backups, and advises the pods whose volume is on a lost node.</summary>
+/// <summary>Starts scheduled backups, deletes expired previous claims, and reports claims on lost nodes.</summary>
 internal sealed class ClaimMonitor(ControllerContext context)
 {
     private const int FailedBackupsMax = 3;
@@ -25,11 +26,12 @@ internal sealed class ClaimMonitor(ControllerContext context)
     private readonly Informer _claims = context.Informers.For(PersistentVolumeClaim.Resource);
     private readonly Informer _volumes = context.Informers.For(PersistentVolume.Resource);
     private readonly Informer _backups = context.Informers.For(VolumeBackup.Resource);
+    private readonly Informer _restores = context.Informers.For(VolumeRestore.Resource);
     private readonly Informer _nodes = context.Informers.For(Node.Resource);
     private readonly Informer _pods = context.Informers.For(Pod.Resource);
     private Dictionary<(string Uid, string Subject), TimeSpan> _warnedAt = [];
 
-    public Informer[] Informers => [_claims, _volumes, _backups, _nodes, _pods];
+    public Informer[] Informers => [_claims, _volumes, _backups, _restores, _nodes, _pods];
 
     /// <summary>Returns the states of the bound claims that have a schedule or lack a backup.</summary>
     public async Task<List<(string Name, ScheduleState State)>> CheckAsync(TaskSupervisor tasks)
@@ -41,6 +43,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
         await tasks.ForEachAsync(VolumeCopyController.Component, _claims.Cache.All(), item => item.Name, async item =>
         {
             if (item.As<PersistentVolumeClaim>() is not { Spec.VolumeName: [_, ..] volume } claim) return;
+            if (IsExpired(claim)) await context.Client.DeleteIfExistsAsync(claim, tasks.Stopping);
             var backups = byClaim[(item.Namespace, item.Name)];
             var node = _volumes.Cache.Get(null, volume)?.As<PersistentVolume>().LocalNode;
             if (node is not null) Advise(item, node, backups);
@@ -59,8 +62,48 @@ internal sealed class ClaimMonitor(ControllerContext context)
         return states;
     }
 
+    /// <summary>Returns the claims whose data is on a node that was deleted, as NAMESPACE/NAME.</summary>
+    public List<string> FindStranded() =>
+    [
+        .. from item in _claims.Cache.All()
+           let claim = item.As<PersistentVolumeClaim>()
+           let node = _volumes.Cache.Get(null, claim.Spec.VolumeName ?? "")?.As<PersistentVolume>().LocalNode
+           where node is not null && _nodes.Cache.Get(null, node) is null && !DisposableClaims.Includes(claim.Metadata)
+           select $"{item.Namespace}/{item.Name}",
+    ];
+
+    /// <summary>Returns the databases whose scripts do not lock their volume, as NAMESPACE/APP/ENGINE.</summary>
+    public List<string> FindUnlockedDatabases()
+    {
+        var names =
+            from item in _claims.Cache.All()
+            let labels = item.As<PersistentVolumeClaim>().Metadata.Labels
+            let app = labels?.GetValueOrDefault(AppLabels.App)
+            let engine = labels?.GetValueOrDefault(AppLabels.Database)
+            where app is not null && engine is not null
+            let pod = _pods.Cache.Get(item.Namespace, $"{app}-{engine}-0")?.As<Pod>()
+            where pod is not null && pod.Metadata.Annotations?.ContainsKey(DatabaseAnnotations.Scripts) != true
+            select $"{item.Namespace}/{app}/{engine}";
+        return [.. names.Distinct()];
+    }
+
     public void Warn(ResourceObject about, string reason, string message) => context.Events.Record(
         VolumeCopyController.Component, new(about.Key, about.Uid, null, "Warning", reason, message));
+
+    private bool IsExpired(PersistentVolumeClaim previous)
+    {
+        var name = previous.Metadata.Name;
+        if (previous.Metadata.IsBeingDeleted || !name.EndsWith(PreviousClaim.Suffix, StringComparison.Ordinal))
+        {
+            return false;
+        }
+
+        var team = previous.Metadata.Namespace!;
+        var owner = _claims.Cache.Get(team, name[..^PreviousClaim.Suffix.Length]);
+        return owner is not null && PreviousClaim.IsOf(previous, owner.As<PersistentVolumeClaim>())
+            && PreviousVolumes.IsExpired(previous, PodsOf(owner).Select(pod => pod.As<Pod>()), context.Time.GetUtcNow())
+            && _restores.Cache.InNamespace(team).All(VolumeOperation.HasEnded);
+    }
 
     private async Task<bool> TryStartAsync(ResourceObject claim, IEnumerable<VolumeBackup> past, CancellationToken stop)
     {

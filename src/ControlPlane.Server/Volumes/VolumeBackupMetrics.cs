@@ -2,7 +2,7 @@ using ControlPlane.ApiServer.Telemetry;
 
 namespace ControlPlane.Server.Volumes;
 
-/// <summary>The health of the claims' backups. Only the leader reports any.</summary>
+/// <summary>The health of the claims and their backups. Only the leader reports any.</summary>
 internal sealed class VolumeBackupMetrics
 {
     public VolumeBackupMetrics(MetricsPage page)
@@ -15,7 +15,17 @@ internal sealed class VolumeBackupMetrics
             () => (Claims ?? []).Where(claim => claim.State.IsMissing).Select(claim => (claim.Name, 1.0)));
         page.Add("controlplane_volume_backup_checked", "1 once the leader has checked the claims' backups.",
             () => Claims is null ? null : 1);
+        page.Add("controlplane_volume_node_deleted", "1 if a claim's data is on a node that was deleted.", "claim",
+            () => Stranded.Select(name => (name, 1.0)));
+        page.Add("controlplane_database_outdated", "1 if an app's database does not lock its volume.", "database",
+            () => UnlockedDatabases.Select(name => (name, 1.0)));
     }
+
+    /// <inheritdoc cref="ClaimMonitor.FindStranded"/>
+    public IReadOnlyList<string> Stranded { get; set; } = [];
+
+    /// <inheritdoc cref="ClaimMonitor.FindUnlockedDatabases"/>
+    public IReadOnlyList<string> UnlockedDatabases { get; set; } = [];
 
     /// <summary>Replaced as a whole, and null until the first check. A name is NAMESPACE/CLAIM.</summary>
     public IReadOnlyList<(string Name, ScheduleState State)>? Claims { get; set; }

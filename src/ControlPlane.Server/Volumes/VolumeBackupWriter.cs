@@ -35,6 +35,7 @@ internal sealed class VolumeBackupWriter(
         var stored = BackupsIn(await NamespaceAsync());
         var file = stored.FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
         var digest = "";
+        string? cleanupProblem;
         operation.Step = "waiting for other backups";
         await slots.WaitAsync(_stop);
         try
@@ -44,12 +45,13 @@ internal sealed class VolumeBackupWriter(
         finally
         {
             slots.Release();
+            cleanupProblem = await hooks.CleanUpAsync(agents.RunHookAsync);
         }
 
         return new()
         {
             ["file"] = file,
-            ["message"] = operation.Progress.Missed is not { } missed ? null
+            ["message"] = operation.Progress.Missed is not { } missed ? cleanupProblem
                 : $"{VolumeCopyMessage.IncompletePrefix}{missed}; pause its writers, or add a backup hook",
             ["digest"] = digest,
             ["size"] = volume.Spec.Capacity!["storage"],

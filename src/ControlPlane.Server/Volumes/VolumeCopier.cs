@@ -38,10 +38,11 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (source.Metadata.Name == _copyName || source.LocalNode == spec.Node) return ResultOf(source);
 
         // Check the pods and both agents first, so that a move that cannot work causes no downtime.
-        await PodsToStopAsync(spec.Claim);
+        var pods = await PodsToStopAsync(spec.Claim);
         await agents.ProbeAsync(source);
         var copy = await BeginAsync(claim, source, spec.Node, excluded: source.LocalNode);
         await agents.ProbeAsync(copy);
+        _warnings.Add(await new ImagePrefetch(operation).RunAsync(pods, copy.LocalNode!));
 
         // Lock before evicting, or the replacements of the pods would start on the source and write to it.
         await _switch.LockAsync(source, copy);
@@ -76,8 +77,11 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         // The previous leader has committed this restore.
         if (claim?.Spec.VolumeName == _copyName)
         {
+            await CleanUpAsync();
             return ResultOf(await client.GetAsync<PersistentVolume>(null, _copyName, _stop));
         }
+
+        if (claim is not null && await SelectsPreviousAsync(spec)) return await RestorePreviousAsync(claim, spec.Node);
 
         var backup = await BackupOfAsync(settings, owner, spec);
         _file = backup.File;
@@ -85,20 +89,77 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (spec.Replace != true)
         {
             throw new VolumeCopyException(
-                $"claim {spec.Claim} exists; use another name, or --replace to delete its data");
+                $"claim {spec.Claim} exists; use another name, or --replace to replace its data");
         }
 
         var source = await operation.Objects.VolumeOfAsync(claim);
-        await PodsToStopAsync(spec.Claim);
+        return await ReplaceAsync(claim, source, () => DownloadAsync(settings, backup, claim, source, spec.Node));
+    }
 
-        // Unlike a move, this copies while the pods still run. They are deleted and not evicted, because a disruption
-        // budget must not block the recovery from a lost node.
-        var copy = await DownloadAsync(settings, backup, claim, source, spec.Node);
+    private async Task<bool> SelectsPreviousAsync(VolumeRestoreSpec spec) =>
+        spec.Replace == true && spec.Backup == PreviousClaim.NameOf(spec.Claim)
+        && (spec.BackupNamespace is null or "" || spec.BackupNamespace == operation.Namespace)
+        && await client.FindAsync<VolumeBackup>(operation.Namespace, spec.Backup, _stop) is null;
+
+    private async Task<PersistentVolumeClaim?> FindPreviousAsync(PersistentVolumeClaim claim)
+    {
+        var name = PreviousClaim.NameOf(claim.Metadata.Name);
+        var previous = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, name, _stop);
+        return previous is not null && PreviousClaim.IsOf(previous, claim) ? previous : null;
+    }
+
+    // A copy and not a swap, because the agent never lets a claim return to a directory that it has left.
+    private async Task<JsonObject> RestorePreviousAsync(PersistentVolumeClaim claim, string? node)
+    {
+        var previous = await FindPreviousAsync(claim) ?? throw new VolumeCopyException(
+            $"no data from before a restore of claim {claim.Metadata.Name} is kept; restore a backup instead");
+        var kept = await operation.Objects.VolumeOfAsync(previous);
+        var source = await operation.Objects.VolumeOfAsync(claim);
+        return await ReplaceAsync(claim, source, async () =>
+        {
+            var copy = await BeginAsync(claim, source, node);
+            var (digest, loss) = await TransferAsync(kept, copy);
+            if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
+            return digest == await agents.DigestAsync(kept) ? copy
+                : throw new VolumeCopyException($"claim {previous.Metadata.Name} changed during the copy; try again");
+        });
+    }
+
+    // Unlike a move, this copies while the pods still run. They are deleted and not evicted, because a disruption
+    // budget must not block the recovery from a lost node.
+    private async Task<JsonObject> ReplaceAsync(
+        PersistentVolumeClaim claim, PersistentVolume source, Func<Task<PersistentVolume>> createCopy)
+    {
+        await PodsToStopAsync(claim.Metadata.Name);
+        if (await FindPreviousAsync(claim) is { Metadata.Name: var previous }
+            && await operation.Objects.PodsOfAsync(operation.Namespace, previous) is [var reader, ..])
+        {
+            throw new VolumeCopyException(
+                $"pod {reader.Metadata.Name} uses claim {previous}, which a restore replaces; delete the pod first");
+        }
+
+        var copy = await createCopy();
         await _switch.LockAsync(source, copy);
-        await StopPodsAsync(spec.Claim, pod => client.DeleteIfExistsAsync(pod, _stop));
+        await StopPodsAsync(claim.Metadata.Name, pod => client.DeleteIfExistsAsync(pod, _stop));
+        var isLost = await client.FindAsync<Node>(null, source.LocalNode!, _stop) is null;
+        if (!isLost) await _switch.KeepSourceAsync(copy);
         await _switch.CommitAsync(claim, source, copy);
+        await CleanUpAsync();
         return ResultOf(copy);
     }
+
+    // The client looks for the previous claim as soon as the restore has ended. The controller repeats a failed step.
+    private Task CleanUpAsync() => Poll.UntilAsync(async () =>
+    {
+        try
+        {
+            return await _switch.CleanUpAsync(_copyName);
+        }
+        catch (ApiException)
+        {
+            return false;
+        }
+    }, TimeSpan.FromMilliseconds(250), TimeSpan.FromMinutes(1), operation.Time, _stop);
 
     private JsonObject ResultOf(PersistentVolume volume)
     {

@@ -67,7 +67,13 @@ internal sealed class VolumeCopyController : IController
             foreach (var informer in _operations.Concat(_claims.Informers)) await informer.WhenSynced(stop);
             await using var tasks = new TaskSupervisor(_context.Logger, _context.Time);
             await using var timer = _context.Time.CreateTimer(_ => Wake(), null, TimeSpan.Zero, Interval);
-            tasks.Every("volume-schedules", Interval, async _ => _metrics.Claims = await _claims.CheckAsync(tasks));
+            tasks.Every("volume-schedules", Interval, async _ =>
+            {
+                var states = await _claims.CheckAsync(tasks);
+                _metrics.Stranded = _claims.FindStranded();
+                _metrics.UnlockedDatabases = _claims.FindUnlockedDatabases();
+                _metrics.Claims = states;
+            });
             while (await _changes.Reader.ReadAsync(stop))
             {
                 await SyncAsync(tasks, stop);
@@ -77,6 +83,8 @@ internal sealed class VolumeCopyController : IController
         finally
         {
             _metrics.Claims = null;
+            _metrics.Stranded = [];
+            _metrics.UnlockedDatabases = [];
         }
     }
 

@@ -12,11 +12,14 @@ namespace ControlPlane.Server.Volumes;
 
 /// <summary>
 /// The writes that give a claim a copy as its volume (ADR 144). The claim's <c>volumeName</c> is the commit point:
-/// <see cref="CleanUpAsync"/> reads it, and deletes whichever volume the claim does not have.
+/// <see cref="CleanUpAsync"/> reads it, and gives up whichever volume the claim does not have.
 /// </summary>
 internal sealed class VolumeSwitch(IResourceClient client, CancellationToken stop)
 {
     public const string Replaces = LocalVolumeAnnotations.Replaces;
+
+    // On a copy: the volume that it replaces has other data, and so gets a claim of its own.
+    private const string KeepsSource = "controlplane.dev/keeps-source";
 
     private const string Policy = "persistentVolumeReclaimPolicy";
 
@@ -75,6 +78,10 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
         return client.MergePatchAsync(copy.ToKey(), new() { ["spec"] = spec }, stop);
     }
 
+    /// <summary>Makes the cleanup after a commit keep the source.</summary>
+    public Task KeepSourceAsync(PersistentVolume copy) =>
+        client.MergePatchAsync(copy.ToKey(), AnnotationPatch(KeepsSource, "true"), stop);
+
     public async Task CommitAsync(PersistentVolumeClaim claim, PersistentVolume source, PersistentVolume copy)
     {
         // Its policy may have changed during the copy.
@@ -88,10 +95,11 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
     }
 
     /// <summary>Completes or undoes an operation that has ended or was deleted. Idempotent.</summary>
-    public async Task CleanUpAsync(string copyName)
+    /// <returns>False if it must be called again later.</returns>
+    public async Task<bool> CleanUpAsync(string copyName)
     {
         var copy = await client.FindAsync<PersistentVolume>(null, copyName, stop);
-        if (copy is null || !NeedsCleanup(copy)) return;
+        if (copy is null || !NeedsCleanup(copy)) return true;
         var name = copy.Metadata.Annotations![Replaces];
         if (name != "") await UnlockAsync(name, copyName);
         var source = name == "" ? null : await client.FindAsync<PersistentVolume>(null, name, stop);
@@ -104,7 +112,13 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
             var marked = await client.MergePatchAsync(
                 source.ToKey(), AnnotationPatch(LocalVolumeAnnotations.SupersededBy, successor), stop);
             source = marked.As<PersistentVolume>();
-            await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
+            var outcome = copy.Metadata.Annotations.ContainsKey(KeepsSource)
+                ? await new PreviousVolumes(client, stop).KeepAsync(claim, source) : PreviousVolumes.Outcome.Rejected;
+            if (outcome == PreviousVolumes.Outcome.Waiting) return false;
+            if (outcome == PreviousVolumes.Outcome.Rejected)
+            {
+                await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
+            }
         }
 
         // If the claim is gone, it may have used the copy, which then has the policy that its owner chose.
@@ -113,6 +127,8 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
         {
             await client.MergePatchAsync(copy.ToKey(), AnnotationPatch(Replaces, null), stop);
         }
+
+        return true;
     }
 
     public async Task UnlockAsync(string sourceName, string copyName)

@@ -20,25 +20,27 @@ internal static class DatabaseImages
 
         string[] programs = ["postgres", "initdb", "psql", "pg_isready", "pg_basebackup", "pg_dump", "pg_restore"];
         var files = Tree($"{home}/lib/plpgsql.so", $"{home}/lib/dict_snowball.so", home.Replace("/lib/", "/share/"),
+            $"{home}/lib/citext.so", $"{home}/lib/pg_stat_statements.so", "/usr/share/zoneinfo/Europe/Paris",
             "/usr/share/zoneinfo/UTC", "/usr/lib/locale/C.utf8");
         var binaries = TestImage.Binaries([.. programs.Select(name => $"{home}/bin/{name}")]);
         var postgres = int.Parse(Path.GetFileName(home));
         registry.Add($"library/postgres:{postgres}", TestImage.Of([], [.. shell, binaries, files]));
 
         var redis = RedisVersion();
-        registry.Add($"library/redis:{redis}",
-            TestImage.Of([], [.. shell, TestImage.Binaries("redis-server", "redis-cli", "redis-check-rdb")]));
+        var server = TestImage.Binaries("redis-server", "redis-cli", "redis-check-rdb", "redis-check-aof");
+        registry.Add($"library/redis:{redis}", TestImage.Of([], [.. shell, server]));
         return (postgres, redis);
     }
 
-    // The official images have dash, or busybox's shell.
+    // The official images have dash, or busybox's shell. Debian's essential packages and Alpine both have these tools.
     private static byte[][] ShellLayers()
     {
-        var links = ((string[])["sh", "rm", "mv", "mkdir", "chmod", "cat", "sync", "sleep"]).Select(name =>
+        const string Tools = "sh cat chmod date dd df du expr find grep mkdir mv rm sed sleep sync tail touch truncate";
+        var links = Tools.Split(' ').Select(name =>
             TestImage.Link(
                 TarEntryType.SymbolicLink, $"bin/{name}", TestImage.FindBinary(name == "sh" ? "dash" : "busybox")!));
         var users = TestImage.Text("etc/passwd", "nobody:x:65534:65534::/nonexistent:/usr/sbin/nologin\n");
-        return [TestImage.Binaries("busybox", "dash"), TestImage.Layer([users, .. links])];
+        return [TestImage.Binaries("busybox", "dash", "flock"), TestImage.Layer([users, .. links])];
     }
 
     private static int RedisVersion()

@@ -64,7 +64,7 @@ public sealed partial class DatabaseTests
         await RunAsync($"controlplane app db backup postgres {Production}");
         await SqlAsync("drop table auth_user cascade", Production);
         Assert.Equal("500", await FetchAsync("live.test", ca));
-        await RunAsync($"controlplane app db restore postgres {Production}");
+        Assert.Contains("To return to it", await RunAsync($"controlplane app db restore postgres {Production}"));
         await Eventually.BecomesAsync(() => FetchAsync("live.test", ca), page => page == "users: grace", Timeout);
         Assert.Equal("users: ada", await FetchAsync("shop.test", ca));
 

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;
 
@@ -18,13 +19,6 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
     public async Task No_mistake_loses_the_data_of_a_database()
     {
         var (postgres, redis) = await StartAsync();
-        BusyBoxImage.Build().Save(_pool.Scratch["base.tar"], "base");
-        Write("Procfile", "worker: sleep 1000");
-        Task<string> DeployAsync(string settings, int exitCode = 0)
-        {
-            Write("Appfile.yaml", $"name: shop\nfrom: ../base.tar\ndatabases: {{{settings}}}");
-            return RunAsync("controlplane deploy", exitCode);
-        }
 
         // The first attempt pins no version, because it never had data.
         var image = $"image: 'postgres:{postgres}'";
@@ -93,6 +87,9 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
             File.CreateSymbolicLink(_pool.Scratch[$"bin/{name}"], BinaryProcess.BinaryPath);
         }
 
+        var tools = Environment.GetEnvironmentVariable("KUBE_BIN");
+        Assert.SkipWhen(tools is null, "needs KUBE_BIN");
+        File.CreateSymbolicLink(_pool.Scratch["bin/kubectl"], $"{tools}/kubectl");
         var admin = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
         await admin.OkAsync("label", "node", "machine-1", "controlplane.dev/ingress=true");
         foreach (var name in (string[])["production", "staging"])
@@ -105,6 +102,26 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
 
         return versions;
     }
+
+    private void WriteApp(string databases)
+    {
+        if (!File.Exists(_pool.Scratch["base.tar"])) BusyBoxImage.Build().Save(_pool.Scratch["base.tar"], "base");
+        Write("Procfile", "worker: trap exit TERM; sleep 10000 & wait");
+        Write("Appfile.yaml", $"name: shop\nfrom: ../base.tar\ndatabases: {{{databases}}}");
+    }
+
+    private Task<string> DeployAsync(string databases, int exitCode = 0)
+    {
+        WriteApp(databases);
+        return RunAsync("controlplane deploy", exitCode);
+    }
+
+    // Runs the command that an import or a restore has printed.
+    private Task<string> ReturnAsync(string printed) =>
+        RunAsync(Assert.Single(Regex.Matches(printed, "To return to it, run: (.*)")).Groups[1].Value);
+
+    private Task<string> PrintsAsync(string script, string pattern, bool isAdmin = false) => Eventually.BecomesAsync(
+        () => RunAsync($"({script}) || sleep 1", isAdmin: isAdmin), text => Regex.IsMatch(text, pattern), Timeout);
 
     private Task<string> SetUpBackupsAsync() => RunAsync("mkdir ../backups; controlplane backup setup "
         + $"{_pool.Scratch["backups"]} --recipient $(controlplane backup keygen ../backup.key)", isAdmin: true);

@@ -194,6 +194,9 @@ public sealed class AppFormatTests
         void Collect(ResourceKey key)
         {
             if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
+
+            // Release 0.4 neither writes nor reads records on these.
+            if (key.Resource.Plural == "cronjobs") return;
             var annotations = _stage.Api.Find(key)?.ToDocument().Object("metadata", "annotations");
             foreach (var name in (string[])[UndoRecord.Annotation, PendingRecord.Annotation])
             {

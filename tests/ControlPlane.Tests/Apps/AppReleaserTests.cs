@@ -51,6 +51,41 @@ public sealed class AppReleaserTests
         Assert.True(states.Count(state => state == Second) > 3, "no client was killed after its commit");
     }
 
+    [Fact(Explicit = true)]
+    public async Task A_client_that_is_killed_after_any_write_leaves_the_schedules_of_one_release()
+    {
+        var states = new List<string>();
+        for (var isKilled = true; isKilled;)
+        {
+            var app = new App();
+            await ReleaseAsync(app, "one");
+            var left = states.Count + 1;
+            app.AfterWrite = _ => app.Client.IsUnavailable = --left == 0;
+            isKilled = await Record.ExceptionAsync(() => ReleaseAsync(app, "two")) is IOException;
+            foreach (var lease in app.Api.All(Lease.Resource)) await new ReleaseLock(app.Api, lease).RecoverAsync(Stop);
+            var jobs = app.Api.All(CronJob.Resource).Select(Describe);
+            states.Add($"v{app.Api.All(ConfigMap.Resource).Count} {string.Join(' ', jobs)}");
+        }
+
+        Assert.Equal(["v1 shop-both=one shop-one=one", "v2 shop-both=two shop-two=two"], states.Distinct());
+
+        static string Describe(ResourceObject job)
+        {
+            var spec = job.ToDocument()["spec"];
+            Assert.False(spec.Flag("suspend"));
+            var container = spec.Items("jobTemplate", "spec", "template", "spec", "containers").Single();
+            return $"{job.Name}={container.Text("image")}";
+        }
+
+        static Task ReleaseAsync(App app, string image)
+        {
+            const string Entry = """{"schedule": "@yearly", "command": "x"}""";
+            var version = App.VersionOf(image, "worker");
+            version.Settings.Document["schedules"] = JsonNode.Parse($$"""{"both":{{Entry}}, "{{image}}":{{Entry}} }""");
+            return app.Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(version, [], "")), Stop);
+        }
+    }
+
     [Fact]
     public async Task A_commit_whose_response_is_lost_succeeds()
     {

@@ -38,6 +38,9 @@ public sealed class AppServicesTests : IDisposable
     [InlineData("databases: {redis: {version: 7, size: 0}}", "databases.redis.size is 0")]
     [InlineData("databases: {redis: {version: 7, backup: daily}}", "databases.redis.backup is \"daily\"")]
     [InlineData("databases: {redis: {version: 7, variable: PORT}}", "databases.redis.variable is taken")]
+    [InlineData("databases: {redis: {version: 7, superuser: true}}", "databases.redis.superuser is unknown")]
+    [InlineData("databases: {postgres: {version: 17, extensions: [a b]}}", "databases.postgres.extensions is")]
+    [InlineData("databases: {postgres: {version: 17, extra: [import_1]}}", "databases.postgres.extra is")]
     [InlineData("schedules: {a: {command: x}}", "schedules.a.schedule is null; it must be a cron expression")]
     [InlineData("schedules: {a: {command: x, schedule: 0 0 30 2 *}}", "schedules.a.schedule is \"0 0 30 2 *\"")]
     [InlineData("schedules: {a: {schedule: '@daily'}}", "schedules.a.command is null")]
@@ -132,6 +135,18 @@ public sealed class AppServicesTests : IDisposable
         var promoted = DatabaseCarryOver.ForPromotion(
             source with { Namespace = "live" }, source, null, [], TerminalWriter.Null);
         Assert.Equal("controlplane.internal/live/redis:8", AppDatabase.AllOf(promoted)[0].Settings.Image);
+    }
+
+    [Theory]
+    [InlineData("database: <%= name %>_cache", "cache queue")]
+    [InlineData("url: <%= ENV['DATABASE_URL'] %>", "")]
+    public void A_new_database_has_the_further_ones_of_Rails(string line, string expected)
+    {
+        File.WriteAllText(Path.Combine(Directory.CreateDirectory($"{_root}/config").FullName, "database.yml"),
+            $"production:\r\n  primary: &p\n#   url: x\n\n  cache:\n    {line}\n  queue: # jobs\ntest:\n  cable:\n");
+        var database = AppDatabase.AllOf(App(Postgres))[0];
+        Assert.Equal(expected, string.Join(' ', database.On(database.NewClaim()).Extra));
+        Assert.Empty(database.On([]).Extra);
     }
 
     [Fact]

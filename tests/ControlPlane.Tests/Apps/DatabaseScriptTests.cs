@@ -18,14 +18,15 @@ public sealed class DatabaseScriptTests
     }
 
     [Fact]
-    public void Every_script_of_an_engine_is_a_file_and_every_file_is_used()
+    public void Every_script_is_embedded_and_named_by_the_code()
     {
-        var used = DatabaseEngine.All.SelectMany(ScriptsOf).OfType<string>().Append(DatabaseScripts.Read("prelude"));
-        var embedded = Files.Select(path => DatabaseScripts.Read(Path.GetFileNameWithoutExtension(path)));
-        Assert.Equal(embedded.Order(), used.Order());
-
-        static string?[] ScriptsOf(DatabaseEngine one) =>
-            [one.Start, one.PreStop, one.Probe, one.Backup, one.Shell, one.Export, one.Load, one.Commit];
+        var code = string.Concat(Repository.Files("src/ControlPlane.Apps", ".cs")
+            .Where(path => Path.GetFileName(path).StartsWith("Database")).Select(Repository.Read));
+        Assert.All(Files.Select(path => Path.GetFileNameWithoutExtension(path)), name =>
+        {
+            Assert.NotEmpty(DatabaseScripts.Read(name));
+            Assert.Matches($"[-\"]{name.Replace("postgres-", "").Replace("redis-", "")}\"", code);
+        });
     }
 
     // Kubernetes would replace $$ with $, and $(NAME) with the value of a variable.

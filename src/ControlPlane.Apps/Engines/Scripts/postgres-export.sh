@@ -1,3 +1,5 @@
 #!/bin/sh -e
 # Writes a dump in the custom format to standard output.
-exec pg_dump -Fc
+sql >&2 -c "select format('warning: the dump has only the database app, not %I', datname) from pg_database
+  where not datistemplate and datname !~ '^(postgres|app|previous_app|app_(import|replaced)_.*)\Z'"
+exec pg_dump -U "${ADMIN_USER:-app}" -Fc

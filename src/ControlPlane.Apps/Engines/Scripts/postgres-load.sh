@@ -1,16 +1,16 @@
 #!/bin/sh -e
-# Loads the dump on standard input, of the format $2, into a new database with the ID $1.
-# shellcheck disable=SC2046,SC2086 # IDs, counts and the listed names have no spaces or wildcards.
-export PGDATABASE=postgres
-leftovers=`psql -XAtc "select datname from pg_database where datname ~ '^app_(import|replaced)_[0-9a-f]+$'"`
-for old in $leftovers; do psql -Xqc "drop database $old"; done
-psql -Xqc "create database app_import_$1 template template0"
+# Loads the dump on standard input, of the format $2, into the database with the ID $1.
 if [ "$2" = sql ]; then
-  psql -Xq -v ON_ERROR_STOP=1 -o /dev/null -d app_import_$1
+  sql -U controlplane_import -d "app_import_$1" -o /dev/null
 else
-  pg_restore --exit-on-error --no-owner --no-acl -d app_import_$1
+  pg_restore -U controlplane_import -d "app_import_$1" --exit-on-error --no-owner --no-acl --no-tablespaces
 fi
-if [ `psql -XAtc 'select count(*) from pg_stat_user_tables' -d app_import_$1` = 0 ]; then
+touch last-import
+if [ "`sql -d "app_import_$1" -c 'select count(*) from pg_stat_user_tables'`" = 0 ]; then
   echo 'the dump has no table' >&2; exit 1
 fi
-psql -Xqc analyze -d app_import_$1
+# Only a superuser can be given an event trigger or a foreign-data wrapper. No other session sees this transaction.
+role=`sql -c "select case when rolsuper then 'superuser' else 'nosuperuser' end from pg_roles where rolname = 'app'"`
+sql -d "app_import_$1" -c "alter role app superuser; reassign owned by controlplane_import to app; alter role app $role"
+sql -d "app_import_$1" -c analyze
+touch last-import

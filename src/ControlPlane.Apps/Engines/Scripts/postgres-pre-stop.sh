@@ -1,4 +1,5 @@
 #!/bin/sh -e
 # On SIGTERM, the server would wait for its clients to disconnect.
-# shellcheck disable=SC2086,SC2162 # A process ID has only digits.
-read pid <pgdata/postmaster.pid; kill -INT $pid
+# A pod that waits for the lock has no socket.
+[ -S /tmp/.s.PGSQL.5432 ] || exit 0
+read -r pid <pgdata/postmaster.pid; kill -INT "$pid"

@@ -23,7 +23,7 @@ internal sealed class DatabaseCommand(
         controlplane app db restore postgres
         """)
     {
-        Shell(), Export(), Import(), Backup(), Restore(), Destroy(),
+        Shell(), Export(), Import(), Backup(), Restore(), Undo(), Restart(), Destroy(),
     };
 
     private Command Shell()
@@ -52,7 +52,7 @@ internal sealed class DatabaseCommand(
         {
             await using var dump = DatabaseDump.Open(parsed.GetValue(file)!, database.Engine);
             await confirmation.RequireAsync(parsed, database.CurrentData, stop);
-            await database.ImportAsync(dump, stop);
+            await new DatabaseImport(database, stop).RunAsync(dump);
         });
     }
 
@@ -76,10 +76,42 @@ internal sealed class DatabaseCommand(
             var name = parsed.GetValue(backup)
                 ?? (await VolumeCommand.LastBackupAsync(database.App.Cluster, database.Claim, stop)).Text("name");
             var chosen = await database.FindBackupAsync(name, stop);
-            await confirmation.RequireAsync(parsed, database.CurrentData, stop);
-            await database.RestoreAsync(chosen, stop);
+            await database.RestoreAsync(
+                chosen, () => confirmation.RequireAsync(parsed, database.CurrentData, stop), stop);
         });
     }
+
+    private Command Undo()
+    {
+        var step = new Argument<string>("STEP") { Description = "import or restore" };
+        var discard = new Option<bool>("--discard") { Description = "Instead, delete that data to free its space" };
+        var confirmation = new Confirmation(terminal);
+        var command = new Command("undo", "Swap the data with what the last import or restore has replaced.")
+        {
+            _engine, step, discard, confirmation.Option,
+        };
+        return Define(command, async (database, parsed, stop) =>
+        {
+            var name = parsed.GetValue(step);
+            if (name is not ("import" or "restore"))
+            {
+                throw new InputException($"\"{name}\" cannot be undone; use import or restore");
+            }
+
+            var import = new DatabaseImport(database, stop);
+            if (parsed.GetValue(discard))
+            {
+                await confirmation.RequireAsync(parsed, $"the data from before the last {name}", stop);
+                await (name == "import" ? import.DiscardAsync() : database.DiscardPreviousAsync(stop));
+                terminal.Out.WriteLine($"The data from before the last {name} is no longer kept");
+            }
+            else if (name == "import") await import.UndoAsync();
+            else await database.RestoreAsync(backup: null, () => Task.CompletedTask, stop);
+        });
+    }
+
+    private Command Restart() => Define(new("restart", "Restart a database, with this release's scripts.") { _engine },
+        (database, _, stop) => database.RestartAsync(stop));
 
     private Command Destroy()
     {

@@ -22,6 +22,10 @@ internal static class UninstallCommand
             Description = "Also delete the store, keys, images, logs and local volumes. This cannot be undone. "
                 + "A server from `setup` first leaves its cluster.",
         };
+        var deleteClaims = new Option<bool>(ClaimGuard.Flag)
+        {
+            Description = "With --delete-data, also delete the volumes that workloads of a remaining cluster use.",
+        };
         var runtime = new Option<string?>(AgentFlags.Runtime.Flag)
         {
             Description = "The containerd socket of an agent without a unit, if it is not the default.",
@@ -33,7 +37,7 @@ internal static class UninstallCommand
             """
             controlplane uninstall
             controlplane uninstall --data .controlplane-agent --delete-data
-            """) { data, delete, runtime, confirmation.Option };
+            """) { data, delete, deleteClaims, runtime, confirmation.Option };
         command.SetAction(async (parsed, stop) =>
         {
             if (parsed.GetValue(data) == "") throw new InputException("--data is empty; name a directory");
@@ -42,6 +46,7 @@ internal static class UninstallCommand
                 ? AgentFlags.Runtime.Parse(chosen).Socket : null;
             if (parsed.GetValue(delete))
             {
+                await ClaimGuard.CheckAsync(paths, parsed.GetValue(deleteClaims), terminal, stop);
                 await confirmation.RequireAsync(parsed, $"all data in {string.Join(" and ", paths)}", stop);
             }
 

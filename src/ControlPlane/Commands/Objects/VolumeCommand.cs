@@ -59,7 +59,7 @@ internal static class VolumeCommand
         var size = Text("--size", "QUANTITY", "The size of a new claim (default: that of the backup's claim)");
         var replace = new Option<bool>("--replace")
         {
-            Description = "Delete the data of an existing claim, and restart its pods",
+            Description = "Replace an existing claim's data, which CLAIM.previous then keeps, and restart its pods",
         };
         var confirmation = new Confirmation(terminal);
         var command = new CommandWithExamples("restore", "Create a claim from a backup, or replace its data.", """
@@ -96,11 +96,7 @@ internal static class VolumeCommand
                 terminal.Out.WriteLine($"using backup {last.Text("name")} of {last.Text("creationTimestamp")}");
                 spec["backup"] = last.Text("name");
             }
-
-            if (!parsed.GetValue(replace)) return;
-            var loss = $"the current data of claim {cluster.Namespace}/{spec.Text("claim")}";
-            await confirmation.RequireAsync(parsed, loss, stop);
-        });
+        }, confirmation);
     }
 
     /// <summary>Returns the metadata of a claim's last successful VolumeBackup.</summary>
@@ -133,8 +129,8 @@ internal static class VolumeCommand
         new(flag) { HelpName = helpName, Description = description };
 
     // The kind is resolved late, so that other commands do not load the API's facts.
-    private static Command WithAction(
-        Command command, Terminal terminal, Func<ResourceDescriptor> kind, Complete complete)
+    private static Command WithAction(Command command, Terminal terminal, Func<ResourceDescriptor> kind,
+        Complete complete, Confirmation? confirmation = null)
     {
         var claim = new Argument<string>("claim") { Description = "A PersistentVolumeClaim", HelpName = "CLAIM" };
         var name = Text("--name", "NAME", "The operation's name (default: the claim's, with a random suffix)");
@@ -144,9 +140,21 @@ internal static class VolumeCommand
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var spec = new JsonObject { ["claim"] = parsed.GetValue(claim) };
+            var claimName = parsed.GetValue(claim)!;
+            var spec = new JsonObject { ["claim"] = claimName };
             await complete(spec, cluster, parsed, stop);
+            var notice = new ReplacementNotice(cluster, claimName, terminal);
+            var previous = PreviousClaim.NameOf(claimName);
+            if (confirmation is not null && spec.Flag("replace") == true)
+            {
+                await notice.PrintBeforeAsync(isUndo: spec.Text("backup") == previous, stop);
+                var loss = $"the current data of claim {cluster.Namespace}/{claimName}";
+                await confirmation.RequireAsync(parsed, loss, stop);
+            }
+
             await VolumeCopyFollower.CopyAsync(cluster, kind(), spec, parsed.GetValue(name), terminal, stop);
+            await notice.PrintAfterAsync(
+                $"controlplane volume restore -n {cluster.Namespace} {claimName} --replace --backup {previous}", stop);
             return ExitCode.Success;
         });
         return command;

@@ -1,0 +1,11 @@
+namespace ControlPlane.Api.Kinds.Deployments;
+
+/// <summary>The annotations of an app's database that both clients and servers read.</summary>
+internal static class DatabaseAnnotations
+{
+    /// <summary>On the pod template: the revision of its scripts. Release 0.4 sets none.</summary>
+    public const string Scripts = "controlplane.dev/database-scripts";
+
+    /// <summary>On a PostgreSQL claim: "false" if the role <c>app</c> is no superuser by default.</summary>
+    public const string Superuser = "controlplane.dev/database-superuser";
+}

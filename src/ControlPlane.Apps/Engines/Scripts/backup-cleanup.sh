@@ -1,0 +1,3 @@
+#!/bin/sh -e
+# Runs after a backup, whatever its result.
+discard snapshot

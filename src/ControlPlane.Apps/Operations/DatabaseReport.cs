@@ -1,0 +1,121 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Engines;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary>The databases' rows of <c>app status</c>. A value that the user may not read is left out.</summary>
+internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
+{
+    private static readonly TimeSpan MeasurementTimeout = TimeSpan.FromSeconds(15);
+
+    private readonly IResourceClient _client = app.Store.Client;
+    private readonly string _namespace = app.Store.Namespace;
+
+    public static JsonObject CellsOf(JsonObject row) => new()
+    {
+        ["database"] = row.Text("database"),
+        ["state"] = row.Text("state"),
+        ["used"] = row.Number("usedBytes") is { } used ? ByteSize.Format(used) : "<unknown>",
+        ["size"] = row.TextOrNull("size"),
+        ["connections"] = row.Number("connections") is { } count ? $"{count}" : "<unknown>",
+        ["last backup"] = row.TextOrNull("lastBackup"),
+    };
+
+    public async Task<JsonArray> ReadAsync()
+    {
+        var rows = new JsonArray();
+        foreach (var set in await OrNullAsync(app.Store.ListAsync(StatefulSet.Resource, stop)) ?? [])
+        {
+            var document = set.ToDocument();
+            var name = document.Text("metadata", "labels", AppLabels.Database);
+            var engine = DatabaseEngine.All.FirstOrDefault(one => one.Name == name);
+            if (engine is null || set.Name != AppDatabase.NameOf(app.Store.Name, engine)) continue;
+            rows.Add((JsonNode)await RowOfAsync(await DatabaseSession.OpenAsync(app, engine, stop), document));
+        }
+
+        return rows;
+    }
+
+    private async Task<JsonObject> RowOfAsync(DatabaseSession database, JsonObject set)
+    {
+        var name = database.Engine.Name;
+        var pod = await OrNullAsync(_client.GetAsync<Pod>(_namespace, $"{set.Text("metadata", "name")}-0", stop));
+        var claim = await OrNullAsync(_client.GetAsync<PersistentVolumeClaim>(_namespace, database.Claim, stop));
+        var backup = (await OrNullAsync(_client.ListAsync<VolumeBackup>(new(_namespace), stop)) ?? [])
+            .Where(one => one.Spec.Claim == database.Claim && one.Status.Phase == VolumeCopyPhase.Succeeded)
+            .Where(one => one.Metadata.CreationTimestamp >= claim?.Metadata.CreationTimestamp)
+            .MaxBy(one => one.Metadata.CreationTimestamp);
+        var isReady = pod?.IsReady == true || set.Number("status", "readyReplicas") > 0;
+        var row = new JsonObject
+        {
+            ["database"] = name,
+            ["state"] = isReady ? "ready" : "down",
+            ["size"] = claim?.Spec.Resources.Requests?.GetValueOrDefault("storage"),
+            ["lastBackup"] = backup is null ? null : Timestamps.Format(backup.Metadata.CreationTimestamp),
+        };
+        var warnings = new List<string>();
+        if (DatabaseFollower.ReplicaProblemOf(set) is { } problem) warnings.Add(problem);
+        else if (!isReady && pod is not null)
+        {
+            var cause = ProcessFollower.FailureOf(pod, name) ?? ProcessFollower.WaitingReasonOf(pod, name);
+            warnings.Add($"{cause}; see `controlplane app logs {name}`");
+        }
+
+        if (DatabaseTemplate.IsOutdated(set))
+        {
+            warnings.Add($"it has the scripts of an earlier release; run `controlplane app db restart {name}`");
+        }
+
+        var lines = pod?.IsReady == true ? await MeasureAsync(database) : [];
+        if (long.TryParse(lines.ElementAtOrDefault(0), out var usedKib)) row["usedBytes"] = usedKib * 1024;
+        if (long.TryParse(lines.ElementAtOrDefault(1), out var connections)) row["connections"] = connections;
+        row.SetTexts("warnings", [.. warnings, .. lines.Skip(2)]);
+        return row;
+    }
+
+    private async Task<string[]> MeasureAsync(DatabaseSession database)
+    {
+        using var output = new MemoryStream();
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(MeasurementTimeout);
+        try
+        {
+            await database.RunAsync("status", [], Stream.Null, output, "", timeout.Token);
+        }
+        catch (Exception failure) when (failure is UserException or ApiException or OperationCanceledException)
+        {
+            // The role view cannot run commands. What was printed until a failure is still valid.
+            stop.ThrowIfCancellationRequested();
+        }
+
+        return Encoding.UTF8.GetString(output.ToArray()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+    }
+
+    private static async Task<T?> OrNullAsync<T>(Task<T> request) where T : class
+    {
+        try
+        {
+            return await request.OrNullIfNotFound();
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return null;
+        }
+    }
+}

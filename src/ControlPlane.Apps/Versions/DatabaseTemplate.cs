@@ -1,0 +1,58 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Apps.Engines;
+
+namespace ControlPlane.Apps.Versions;
+
+/// <summary>Writes an engine's scripts into the pod template of its StatefulSet. Pure.</summary>
+internal static class DatabaseTemplate
+{
+    /// <summary>Raise it with every change of a script that is part of the template.</summary>
+    public const int Revision = 2;
+
+    /// <summary>The scripts of a later release are not outdated.</summary>
+    public static bool IsOutdated(JsonObject set)
+    {
+        var text = set.Text("spec", "template", "metadata", "annotations", DatabaseAnnotations.Scripts);
+        return !int.TryParse(text, out var revision) || revision < Revision;
+    }
+
+    public static JsonObject ContainerOf(JsonObject set, DatabaseEngine engine)
+    {
+        var containers = set.Items("spec", "template", "spec", "containers").ToList();
+        return containers.Find(one => one.Text("name") == engine.Name) ?? containers[0];
+    }
+
+    /// <param name="value">Empty to remove the variable.</param>
+    public static void SetVariable(JsonObject container, string name, string value) =>
+        AppVersion.SetItem(container, "env", name, "value", value == "" ? null : value);
+
+    /// <summary>Replaces outdated scripts, also those that a user has edited.</summary>
+    public static void Update(JsonObject set, DatabaseEngine engine)
+    {
+        if (!IsOutdated(set)) return;
+        var annotations = set.Object("spec", "template")!.Metadata().ObjectOrNew("annotations");
+        annotations[DatabaseAnnotations.Scripts] = $"{Revision}";
+        var container = ContainerOf(set, engine);
+        SetCommand(container, engine.Start);
+        SetCommand(container.ObjectOrNew("startupProbe").ObjectOrNew("exec"), engine.Probe);
+        if (engine.PreStop is { } preStop)
+        {
+            SetCommand(container.ObjectOrNew("lifecycle").ObjectOrNew("preStop").ObjectOrNew("exec"), preStop);
+        }
+
+        foreach (var (name, value) in engine.Environment) SetVariable(container, name, value);
+        SetVariable(container, "CONTROLPLANE_BACKUP_HOOK", DatabaseEngine.WithPrelude(engine.Backup));
+        SetVariable(container, "CONTROLPLANE_BACKUP_CLEANUP", DatabaseEngine.WithPrelude(DatabaseEngine.BackupCleanup));
+        SetVariable(container, "CONTROLPLANE_BACKUP_DIR", DatabaseEngine.SnapshotDirectory);
+        SetVariable(container, "RETENTION_MINUTES", $"{PreviousClaim.RetentionDays * 24 * 60}");
+        if (engine != DatabaseEngine.Redis) return;
+        var limit = JsonNode.Parse("""{"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}""");
+        AppVersion.SetItem(container, "env", "MEMORY_LIMIT_MIB", "valueFrom", limit);
+    }
+
+    private static void SetCommand(JsonObject owner, string script) =>
+        owner.SetTexts("command", DatabaseEngine.CommandOf(script));
+}
