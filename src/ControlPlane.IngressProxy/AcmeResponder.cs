@@ -14,7 +14,7 @@ namespace ControlPlane.IngressProxy;
 /// <param name="httpsPort">Returns null while the HTTPS port is closed.</param>
 internal sealed class AcmeResponder(IngressCertificates certificates, Func<int?> httpsPort, TimeProvider time)
 {
-    private const string ChallengePath = "/.well-known/acme-challenge/";
+    public const string ChallengePath = "/.well-known/acme-challenge/";
 
     private volatile Dictionary<string, (ObjectName Secret, bool IsRedirected)> _hosts = [];
     private List<AcmeHost>? _source;
@@ -51,20 +51,13 @@ internal sealed class AcmeResponder(IngressCertificates certificates, Func<int?>
 
         if (context.Request.IsHttps || !host.IsRedirected || !request.Target.StartsWith('/')) return null;
 
-        // A trusted balancer may have terminated TLS.
-        if (request.Headers.Elements("X-Forwarded-Proto") is [var scheme, ..] && !HeaderList.Same(scheme, "http"))
-        {
-            return null;
-        }
-
+        var url = new VisitorUrl(context, request, authority);
+        if (url.IsHttps) return null;
         var isValid = certificates.Find([host.Secret]) is { } own && own.TargetCertificate.NotAfter > time.GetUtcNow();
         if (!isValid || httpsPort() is not { } port) return null;
 
-        // A client that used another port came through a balancer or NAT, whose HTTPS port is presumably the default.
-        var suffix = port != 443 && (authority.Port ?? 80) == context.Connection.LocalPort ? $":{port}" : "";
-        var target = string.Concat(request.Target.Select(c => c is > ' ' and <= '~' ? $"{c}" : $"%{(int)c:X2}"));
         response.StatusCode = (int)HttpStatusCode.PermanentRedirect;
-        response.Headers.Location = $"https://{authority.Host}{suffix}{target}";
+        response.Headers.Location = url.WithHttps(port);
         response.Headers.Server = PodResponse.ServerName;
         return Task.CompletedTask;
     }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Rules;
 using ControlPlane.Client;
 using Microsoft.AspNetCore.Http;
 
@@ -25,7 +26,8 @@ internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted)
         if (isTrusted)
         {
             // Each proxy appends its peer, so everything left of the first untrusted address may be forged.
-            var hops = headers.Elements("X-Forwarded-For");
+            // Kestrel still has the header if the client has named it in Connection, to pass for the balancer.
+            var hops = ListAnnotation.Split(context.Request.Headers["X-Forwarded-For"]);
             for (var i = hops.Length - 1; i >= 0 && IsTrusted(client) && IPEndPoint.TryParse(hops[i], out var hop); i--)
             {
                 client = Unmapped(hop.Address);

@@ -73,6 +73,14 @@ internal sealed class HeaderList() : List<(string Name, string Value)>(capacity:
 
     public void Remove(string name) => RemoveAll(line => Same(line.Name, name));
 
+    /// <summary>Also removes the spellings that CGI, WSGI and PHP cannot tell from these names.</summary>
+    public void RemoveSpellings(IEnumerable<string> names)
+    {
+        foreach (var name in names) RemoveAll(one => one.Name.Length == name.Length && Same(Cgi(one.Name), Cgi(name)));
+
+        static string Cgi(string name) => name.Replace('_', '-').Replace('.', '-');
+    }
+
     /// <summary>Removes the headers that apply to one connection, with those that <c>Connection</c> names.</summary>
     public void RemoveHopByHop()
     {

@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.IngressProxy;
 
-/// <summary>The certificates from TLS Secrets, held only in memory. One thread writes, and any may read.</summary>
+/// <summary>The watched Secrets and their certificates, only in memory. One thread writes, and any may read.</summary>
 internal sealed class IngressCertificates(ILogger logger)
 {
     private readonly ConcurrentDictionary<ObjectName, (Secret Source, SslStreamCertificateContext? Chain)> _loaded = [];

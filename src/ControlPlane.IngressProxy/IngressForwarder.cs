@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 using ControlPlane.Api.Kinds.Ingresses;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
@@ -11,9 +10,6 @@ namespace ControlPlane.IngressProxy;
 /// <summary>Routes requests to pods, and retries on another pod where that is safe.</summary>
 internal sealed class IngressForwarder : IDisposable
 {
-    // Also bounds the number of pods that one request can crash.
-    private const int AttemptsMax = 4;
-
     // A pod can close its port before its replacement is in the routing table, so wait up to a second for that.
     private const int PausesMax = 20;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
@@ -33,6 +29,7 @@ internal sealed class IngressForwarder : IDisposable
         _pool = new(time);
         _health = new(time);
         _http2 = new(_health, time);
+        Rules = new(new ForwardAuthenticator(_pool, _health, time));
     }
 
     /// <summary>The current routing table. Requests in flight are not affected when it is replaced.</summary>
@@ -41,6 +38,8 @@ internal sealed class IngressForwarder : IDisposable
     public ForwardedHeaders Forwarded { get; set; } = new([]);
 
     public TrafficMeter Traffic { get; }
+
+    public RuleEvaluator Rules { get; }
 
     public AcmeResponder? Acme { get; init; }
 
@@ -54,7 +53,7 @@ internal sealed class IngressForwarder : IDisposable
 
             // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.
             var authority = new HostString(context.Request.Headers.Host.ToString());
-            await (Acme?.Respond(context, request, authority) ?? RouteAsync(context, request, authority.Host));
+            await (Acme?.Respond(context, request, authority) ?? RouteAsync(context, request, authority));
         }
         catch (BadHttpRequestException bad)
         {
@@ -76,14 +75,47 @@ internal sealed class IngressForwarder : IDisposable
     {
         _pool.Dispose();
         _http2.Dispose();
+        Rules.Dispose();
     }
 
-    private async Task RouteAsync(HttpContext context, ProxiedRequest request, string host)
+    private Task RouteAsync(HttpContext context, ProxiedRequest request, HostString authority)
+    {
+        var routes = Routes;
+        var match = routes.Match(authority.Host, request.Target);
+        return match.Policies is null && match.Route?.Routing is null
+            ? ForwardAsync(context, request, routes, match.Route)
+            : ApplyRulesAsync(context, request, routes, match, new(context, request, authority));
+    }
+
+    private async Task ApplyRulesAsync(
+        HttpContext context, ProxiedRequest request, IngressRoutes routes, RouteMatch match, VisitorUrl url)
+    {
+        if (await Rules.ApplyAsync(routes, match, context, request, url) is not { } response)
+        {
+            await ForwardAsync(context, request, routes, match.Route);
+            return;
+        }
+
+        // A probe learns where the route leads, but passes no rule.
+        if (context.Request.Headers.TryGetValue(RouteProbe.Header, out var expected))
+        {
+            var pods = match.Route?.Upstream.Value.ReadyPods ?? [];
+            var isExpected = !response.IsFailure && RouteProbe.Matches(expected.ToString(), pods);
+            context.Response.Headers[RouteProbe.Header] = isExpected ? "true" : "false";
+        }
+
+        await response.WriteAsync(context.Response);
+    }
+
+    private async Task ForwardAsync(
+        HttpContext context, ProxiedRequest request, IngressRoutes matchedIn, ProxyRoute? route)
     {
         List<IPEndPoint>? failed = null;
-        for (var pauses = 0; pauses < PausesMax && failed is not { Count: AttemptsMax };)
+        for (var pauses = 0; pauses < PausesMax && failed is not { Count: ProxyLimits.AttemptsMax };)
         {
-            var upstream = Routes.Match(host, request.Target);
+            // A newer table has newer endpoints. The backend stays, because the request has passed only its rules.
+            var upstream = route is null || Routes == matchedIn
+                ? route?.Upstream.Value : Routes.UpstreamOf(route.Namespace, route.Backend);
             request.ServiceUid = upstream?.ServiceUid;
             if (upstream?.Next(failed, _health) is { } endpoint)
             {
@@ -99,6 +131,7 @@ internal sealed class IngressForwarder : IDisposable
                     ? _http2.SendAsync(context, request, endpoint) : SendHttp1Async(context, request, attempt));
                 if (error is null) return;
                 Log(attempt.Endpoint, error);
+                if (!IsUnsent(error) && !attempt.IsSilent) request.DropCount++;
                 if (context.Response.HasStarted || !CanRetry(request, error))
                 {
                     await RespondAsync(context, 502, error is InvalidDataException
@@ -128,7 +161,9 @@ internal sealed class IngressForwarder : IDisposable
     /// <returns>The pod's error, or null if its response was relayed.</returns>
     private async Task<Exception?> SendHttp1Async(HttpContext context, ProxiedRequest request, UpstreamAttempt attempt)
     {
-        for (var pod = _pool.Acquire(attempt.Endpoint, request.CanBeReplayed); ; pod = null)
+        // The only replay must not be spent on a connection that the pod has just closed.
+        var idle = request.DropCount == 0 ? _pool.Acquire(attempt.Endpoint, request.CanBeReplayed) : null;
+        for (var pod = idle; ; pod = null)
         {
             try
             {
@@ -149,9 +184,11 @@ internal sealed class IngressForwarder : IDisposable
             catch (Exception error) when (error is SocketException or InvalidDataException
                 or (IOException and not BadHttpRequestException))
             {
-                // If the pod has only closed an idle connection, it gets a new one.
+                // The pod may only have closed an idle connection. If there is no other pod, it gets a new one.
                 var wasIdle = pod.IdleSince is not null && !exchange.HasResponse && !attempt.IsSilent;
-                if (!wasIdle || !CanRetry(request, error)) return error;
+                if (!wasIdle || request.DropCount > 0 || !CanRetry(request, error)) return error;
+                if (attempt.FindAlternative() is not null) return error;
+                request.DropCount++;
             }
             finally
             {
@@ -162,9 +199,12 @@ internal sealed class IngressForwarder : IDisposable
     }
 
     // Without a connection, nothing was sent. Otherwise the pod may have acted, and the body cannot be read again.
-    private static bool CanRetry(ProxiedRequest request, Exception error) =>
-        error is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
-        || request.CanBeReplayed && error is not InvalidDataException && !request.InputClosed.IsCancellationRequested;
+    private static bool CanRetry(ProxiedRequest request, Exception error) => IsUnsent(error)
+        || (request is { CanBeReplayed: true, DropCount: < ProxyLimits.DropsMax } && error is not InvalidDataException
+            && !request.InputClosed.IsCancellationRequested);
+
+    private static bool IsUnsent(Exception error) =>
+        error is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError };
 
     private static bool IsGrpc(HttpRequest request) => request.ContentType is { } type
         && (type == "application/grpc" || type.StartsWith("application/grpc+", StringComparison.Ordinal));
@@ -179,14 +219,9 @@ internal sealed class IngressForwarder : IDisposable
         }
 
         var response = context.Response;
-        var body = Encoding.UTF8.GetBytes($"{status}: {message}\n");
         response.Clear();
-        response.StatusCode = status;
-        response.ContentType = "text/plain";
-        response.ContentLength = body.Length;
-        response.Headers.Server = PodResponse.ServerName;
         if (context.Request.Headers.ContainsKey(RouteProbe.Header)) response.Headers[RouteProbe.Header] = "false";
-        return response.Body.WriteAsync(body).AsTask();
+        return new LocalResponse(status, message).WriteAsync(response);
     }
 
     // About one line per second, however many requests fail.

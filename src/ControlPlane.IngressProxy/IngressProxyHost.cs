@@ -53,8 +53,10 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         _time = time;
         _logger = logger;
         _certificates = new(logger);
-        _acme = new(_certificates, () => _https!.IsListening ? _https.Address.Port : null, time);
+        _acme = new(_certificates, HttpsPort, time);
         _forwarder = new(time, logger) { Acme = _acme };
+        _forwarder.Rules.SecretOf = _certificates.SourceOf;
+        _forwarder.Rules.HttpsPort = HttpsPort;
         _http = new(_forwarder.HandleAsync, null, time) { Inherit = InheritAsync };
         _https = new(_forwarder.HandleAsync, CertificateFor, time) { Inherit = InheritAsync };
     }
@@ -89,6 +91,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         await Task.WhenAll(_http.DisposeAsync().AsTask(), _https.DisposeAsync().AsTask());
         _forwarder.Dispose();
     }
+
+    private int? HttpsPort() => _https.IsListening ? _https.Address.Port : null;
 
     private SslStreamCertificateContext? CertificateFor(string serverName) =>
         _certificates.Find(_forwarder.Routes.SecretsFor(serverName)) ?? _acme.CertificateFor(serverName);
@@ -239,6 +243,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
                     [BuiltInIngress.HttpsAnnotation] = report.Https,
                     [AcmeHost.ChallengesAnnotation] = report.Challenges,
                     [ServiceTraffic.Annotation] = report.Traffic,
+                    [IngressPolicy.SupportAnnotation] = "true",
                 }.ToImmutableDictionary(),
             },
             Spec = new() { HolderIdentity = _pod.Uid },

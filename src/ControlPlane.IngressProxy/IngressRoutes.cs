@@ -1,88 +1,57 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
-using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.IngressProxy;
 
 /// <summary>
 /// An immutable routing table from hosts and paths to endpoints, and from server names to Secrets. Building it is
-/// linear in the size of the Ingresses, and a lookup does not depend on their number.
+/// linear in the size of the Ingresses, and a lookup only in the protected paths and patterns of its host.
 /// </summary>
 internal sealed class IngressRoutes
 {
     private readonly Dictionary<string, VirtualHost> _hosts = [];
+    private readonly Dictionary<(string?, IngressServiceBackend?), Lazy<Upstream>> _upstreams = [];
+    private readonly Dictionary<(string?, string), Service> _services;
+    private readonly ILookup<(string?, string?), EndpointSlice> _slices;
     private readonly IngressClaims _claims;
 
     public IngressRoutes(IngressClaims claims, IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
     {
         _claims = claims;
-        var servicesByName = services.ToDictionary(service => (service.Metadata.Namespace, service.Metadata.Name));
-        var slicesByService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
-        var upstreams = new Dictionary<(string?, IngressServiceBackend?), Lazy<Upstream>>();
+        _services = services.ToDictionary(service => (service.Metadata.Namespace, service.Metadata.Name));
+        _slices = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         foreach (var (name, owner) in claims.Owners) _hosts[name] = new(owner);
-        foreach (var ingress in claims.Admitted)
-        {
-            var @namespace = ingress.Metadata.Namespace;
-            var rules = (ingress.Spec.Rules ?? []).ToLookup(rule => rule.Host ?? "");
-            var secrets = (from tls in ingress.Spec.Tls ?? []
-                           where tls.SecretName is not null
-                           from name in (tls.Hosts ?? []).DefaultIfEmpty("")
-                           select (Host: name, Secret: new ObjectName(@namespace, tls.SecretName!)))
-                .ToLookup(one => one.Host, one => one.Secret);
-            foreach (var name in ingress.Hosts.Where(name => claims.Serves(ingress, name)))
-            {
-                var host = _hosts[name];
-                host.Secrets.Add(secrets);
-                if (ingress.Spec.DefaultBackend is { } fallback) host.Default ??= UpstreamOf(@namespace, fallback);
-                foreach (var path in rules[name].SelectMany(rule => rule.Http?.Paths ?? []))
-                {
-                    host.Add(path.Path ?? "", path.PathType == "Exact", UpstreamOf(@namespace, path.Backend));
-                }
-            }
-        }
+        foreach (var ingress in claims.Admitted) AddRoutes(ingress);
 
+        // The paths of an Ingress that is not served would otherwise fall to an open route.
+        foreach (var ingress in claims.Admitted.Concat(claims.OverBudget)) Protect(ingress);
         Secrets = [.. claims.Admitted.SelectMany(
-            one => one.SecretNames, (one, name) => new ObjectName(one.Metadata.Namespace, name))];
-
-        // Lazy, because backends times endpoints can be large, and the table is rebuilt after every change.
-        Lazy<Upstream> UpstreamOf(string? @namespace, IngressBackend? backend)
-        {
-            var wanted = backend?.Service;
-            if (upstreams.TryGetValue((@namespace, wanted), out var known)) return known;
-            return upstreams[(@namespace, wanted)] = new(() =>
-                wanted is not null && servicesByName.TryGetValue((@namespace, wanted.Name), out var service)
-                && wanted.PortOf(service) is { } port
-                    ? Upstream.Of(port, slicesByService[(@namespace, wanted.Name)], service.Metadata.Uid)
-                    : Upstream.Empty);
-        }
+            IngressPolicy.SecretsOf, (one, name) => new ObjectName(one.Metadata.Namespace, name))];
     }
 
-    /// <summary>The TLS Secrets that the Ingresses name.</summary>
+    /// <summary>The TLS and password Secrets that the Ingresses name.</summary>
     public HashSet<ObjectName> Secrets { get; }
 
-    /// <summary>Returns the endpoints for a request, or null if no rule matches.</summary>
-    /// <param name="target">The path and query as the client sent them.</param>
-    /// <exception cref="BadHttpRequestException">The backend depends on how the path is normalized.</exception>
-    public Upstream? Match(string hostName, string target)
+    public static string Canonical(string name) => name.TrimEnd('.').ToLowerInvariant();
+
+    /// <inheritdoc cref="VirtualHost.Match"/>
+    public RouteMatch Match(string hostName, string target) => Find(Canonical(hostName))?.Match(target) ?? default;
+
+    /// <summary>Returns the endpoints of a backend, or none if no Ingress names it.</summary>
+    public Upstream UpstreamOf(string? @namespace, IngressServiceBackend? backend) =>
+        _upstreams.GetValueOrDefault((@namespace, backend))?.Value ?? Upstream.Empty;
+
+    /// <summary>Returns the endpoints of an <c>auth-url</c>, which are always those of the namespace.</summary>
+    public Upstream AuthServiceOf(string? @namespace, ForwardAuthRule rule, string requestHost)
     {
-        if (Find(Canonical(hostName)) is not { } host) return null;
-        Lazy<Upstream>? match = null;
-        var isFirst = true;
-        foreach (var path in RequestPaths.Of(target))
-        {
-            var next = host.Match(path);
-            if (!isFirst && next != match)
-            {
-                throw new BadHttpRequestException("the path matches different rules before and after it is normalized; "
-                    + "remove its dot segments, backslashes, and repeated or encoded slashes");
-            }
+        if (rule.Service is not null) return UpstreamOf(@namespace, rule.Service);
 
-            match = next;
-            isFirst = false;
-        }
-
-        return match?.Value;
+        // Without the service's own Ingress, the URL leads to the protected app, whose 200 must not admit anyone.
+        var route = Match(rule.Host ?? requestHost, rule.Target).Route;
+        if (route is null || route.Namespace != @namespace) return Upstream.Empty;
+        var isDirect = route is { Access: null, Precedence: > 0, Routing: null or { RewriteTarget: null } };
+        return isDirect ? route.Upstream.Value : Upstream.Empty;
     }
 
     /// <summary>Returns the Secrets for an SNI name, best first. Only the Ingresses that serve it are used.</summary>
@@ -95,8 +64,6 @@ internal sealed class IngressRoutes
                select secret;
     }
 
-    private static string Canonical(string name) => name.TrimEnd('.').ToLowerInvariant();
-
     // A request never falls through to a less specific host, which may belong to another namespace.
     private VirtualHost? Find(string name)
     {
@@ -105,38 +72,60 @@ internal sealed class IngressRoutes
         return host is not null && _claims.IsAvailableTo(host.Namespace, name) ? host : null;
     }
 
-    private sealed class VirtualHost(string? @namespace)
+    private void AddRoutes(IngressView ingress)
     {
-        private readonly Dictionary<string, Lazy<Upstream>> _exact = [], _prefixes = [];
-        private readonly HashSet<int> _prefixLengths = [];
-
-        public string? Namespace => @namespace;
-
-        /// <summary>For each Ingress, its Secrets by TLS host. "" stands for an entry without hosts.</summary>
-        public List<ILookup<string, ObjectName>> Secrets { get; } = [];
-
-        public Lazy<Upstream>? Default { get; set; }
-
-        /// <summary>Adds a path, unless an older Ingress has added it.</summary>
-        public void Add(string path, bool isExact, Lazy<Upstream> upstream)
+        var @namespace = ingress.Metadata.Namespace;
+        var policy = IngressPolicy.Of(ingress);
+        var rules = (ingress.Spec.Rules ?? []).ToLookup(rule => rule.Host ?? "");
+        var secrets = (from tls in ingress.Spec.Tls ?? []
+                       where tls.SecretName is not null
+                       from name in (tls.Hosts ?? []).DefaultIfEmpty("")
+                       select (Host: name, Secret: new ObjectName(@namespace, tls.SecretName!)))
+            .ToLookup(one => one.Host, one => one.Secret);
+        if (policy.ForwardAuth?.Service is { } authService) AddUpstream(@namespace, authService);
+        foreach (var name in ingress.Hosts.Where(name => _claims.Serves(ingress, name)))
         {
-            if (isExact) _exact.TryAdd(path, upstream);
-            else if (_prefixes.TryAdd(path = path.TrimEnd('/'), upstream)) _prefixLengths.Add(path.Length);
-        }
-
-        public Lazy<Upstream>? Match(string path)
-        {
-            if (_exact.TryGetValue(path, out var upstream)) return upstream;
-            var prefixes = _prefixes.GetAlternateLookup<ReadOnlySpan<char>>();
-            for (var length = path.Length; length >= 0; length = path.AsSpan(0, length).LastIndexOf('/'))
+            var host = _hosts[name];
+            host.Secrets.Add(secrets);
+            if (ingress.Spec.DefaultBackend is { } fallback) host.Default ??= RouteTo(fallback.Service);
+            foreach (var path in rules[name].SelectMany(rule => rule.Http?.Paths ?? []))
             {
-                if (_prefixLengths.Contains(length) && prefixes.TryGetValue(path.AsSpan(0, length), out upstream))
-                {
-                    return upstream;
-                }
+                host.Add(path, RouteTo(path.Backend?.Service));
             }
-
-            return Default;
         }
+
+        foreach (var (alias, name) in _claims.WwwAliasesOf(ingress))
+        {
+            var redirect = new RoutingRules { HostRedirects = new Dictionary<string, string> { [alias] = name } };
+            _hosts.TryAdd(alias, new(@namespace) { Default = RouteTo(null) with { Routing = redirect } });
+            _hosts[alias].Secrets.Add(secrets);
+        }
+
+        ProxyRoute RouteTo(IngressServiceBackend? backend) => new(@namespace, backend, AddUpstream(@namespace, backend),
+            policy.RestrictsAccess ? policy : null, _claims.HasRoutingRules ? policy.Routing : null);
+    }
+
+    private void Protect(IngressView ingress)
+    {
+        var policy = IngressPolicy.Of(ingress);
+        if (policy is { RestrictsAccess: false, Routing: null }) return;
+        foreach (var rule in ingress.Spec.Rules ?? [])
+        {
+            if (Find(rule.Host ?? "") is not { } host || host.Namespace != policy.Namespace) continue;
+            host.UsesPatterns |= policy.Routing is { UsesPatterns: true };
+            if (!policy.RestrictsAccess) continue;
+            foreach (var path in rule.Http?.Paths ?? []) host.Protect(path, policy);
+        }
+    }
+
+    // Lazy, because backends times endpoints can be large, and the table is rebuilt after every change.
+    private Lazy<Upstream> AddUpstream(string? @namespace, IngressServiceBackend? wanted)
+    {
+        if (_upstreams.TryGetValue((@namespace, wanted), out var known)) return known;
+        return _upstreams[(@namespace, wanted)] = new(() =>
+            wanted is not null && _services.TryGetValue((@namespace, wanted.Name), out var service)
+            && wanted.PortOf(service) is { } port
+                ? Upstream.Of(port, _slices[(@namespace, wanted.Name)], service.Metadata.Uid)
+                : Upstream.Empty);
     }
 }

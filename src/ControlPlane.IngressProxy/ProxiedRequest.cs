@@ -32,8 +32,8 @@ internal sealed class ProxiedRequest
         forwarded.AddTo(Headers, context);
     }
 
-    /// <summary>The path and query as the client sent them, with one character for each byte.</summary>
-    public string Target { get; }
+    /// <summary>The path and query as sent or rewritten, with one character for each byte.</summary>
+    public string Target { get; set; }
 
     /// <summary>The end-to-end headers.</summary>
     public HeaderList Headers { get; } = [];
@@ -45,6 +45,9 @@ internal sealed class ProxiedRequest
 
     /// <summary>Whether the request may be sent again after a pod may have received it.</summary>
     public bool CanBeReplayed { get; }
+
+    /// <summary>How often a pod has closed the connection after the request was sent.</summary>
+    public int DropCount { get; set; }
 
     /// <summary>The protocols to which the client wants to switch, or null.</summary>
     public string? Upgrade { get; }

@@ -9,6 +9,15 @@ internal static class ProxyLimits
     // Above the defaults of common servers, so that the pod's own limits decide.
     public const int TargetSizeMaxBytes = 64 * 1024, HeadersSizeMaxBytes = 128 * 1024, HeaderCountMax = 1000;
 
+    /// <summary>The pods that are tried for one request.</summary>
+    public const int AttemptsMax = 4;
+
+    /// <summary>How often pods may take one request and drop it. Bounds the pods that a request can crash.</summary>
+    public const int DropsMax = 2;
+
+    /// <summary>For all attempts to ask an authentication service.</summary>
+    public static readonly TimeSpan AuthTimeout = TimeSpan.FromSeconds(30);
+
     /// <summary>The time after which a request or tunnel is closed if no byte moves in either direction.</summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(10);
 

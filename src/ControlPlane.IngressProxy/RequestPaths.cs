@@ -68,6 +68,9 @@ internal static class RequestPaths
         return escaped.ToString();
     }
 
+    /// <summary>Merges the slashes and resolves the dot segments of a decoded path.</summary>
+    public static string Resolve(string path) => Resolve(path, Steps.MergeSlashes | Steps.ResolveDots);
+
     private static string Normalize(string path, Steps steps)
     {
         if (steps.HasFlag(Steps.CutFragment)) path = path[..path.IndexOf('#')];
@@ -78,6 +81,11 @@ internal static class RequestPaths
 
         path = Uri.UnescapeDataString(path);
         if (steps.HasFlag(Steps.ConvertBackslashes)) path = path.Replace('\\', '/');
+        return Resolve(path, steps);
+    }
+
+    private static string Resolve(string path, Steps steps)
+    {
         var segments = path.Split('/');
         List<string> kept = [""];
         for (var i = 1; i < segments.Length; i++)

@@ -72,5 +72,5 @@ internal sealed class UpstreamAttempt(
         return new(socket);
     }
 
-    private IPEndPoint? FindAlternative() => upstream.NextHealthy([.. failed ?? [], Endpoint], health);
+    public IPEndPoint? FindAlternative() => upstream.NextHealthy([.. failed ?? [], Endpoint], health);
 }

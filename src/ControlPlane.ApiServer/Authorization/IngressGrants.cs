@@ -11,13 +11,13 @@ namespace ControlPlane.ApiServer.Authorization;
 
 /// <summary>
 /// The permissions of the ingress proxy's ServiceAccount. They are not a role, because RBAC cannot express "the TLS
-/// Secrets that Ingresses name".
+/// and password Secrets that Ingresses name".
 /// </summary>
 internal sealed class IngressGrants(PipelineContext context)
 {
     private static readonly string User = ServiceAccountUser.NameOf(BuiltInIngress.Namespace, BuiltInIngress.Name);
 
-    private readonly Lazy<StoreCache<HashSet<(string?, string)>>> _secrets =
+    private readonly Lazy<StoreCache<HashSet<SecretUse>>> _secrets =
         new(() => new(context, [IngressView.Resource, IngressClassView.Resource], view => SecretsIn(context, view)));
 
     public bool Allow(Caller caller, in AccessRequest request)
@@ -32,7 +32,7 @@ internal sealed class IngressGrants(PipelineContext context)
                 isRead && request.Namespace == ClusterFeature.Key.Namespace && request.Name == ClusterFeature.Key.Name,
             ("coordination.k8s.io", "leases") when isRead => request.Namespace == BuiltInIngress.Namespace,
             ("", "secrets") => isRead && request.Name is { } name
-                && (AcmeHost.IsSecret(request.Namespace, name) || IsTlsSecret(request.Namespace, name)),
+                && (AcmeHost.IsSecret(request.Namespace, name) || IsNamedSecret(request.Namespace, name)),
             ("coordination.k8s.io", "leases") =>
                 request.Verb is "create" or "patch" && BuiltInIngress.IsProxyObject(request.Namespace, request.Name),
             _ => false,
@@ -40,14 +40,31 @@ internal sealed class IngressGrants(PipelineContext context)
     }
 
     // The proxy may watch a missing Secret, which an issuer such as cert-manager creates later.
-    private bool IsTlsSecret(string? @namespace, string name) => _secrets.Value.Latest.Contains((@namespace, name))
-        && (context.Store.Latest.Find(Secret.Resource, @namespace, name) is not { } record
-            || !JsonSearch.Find(record.Value.Span, "data"u8, "tls.crt"u8).IsEmpty);
+    private bool IsNamedSecret(string? @namespace, string name)
+    {
+        var uses = _secrets.Value.Latest;
+        var isForTls = uses.Contains(new(@namespace, name, IsForTls: true));
+        var isForPasswords = uses.Contains(new(@namespace, name, IsForTls: false));
+        if (!isForTls && !isForPasswords) return false;
+        if (context.Store.Latest.Find(Secret.Resource, @namespace, name) is not { } record) return true;
+        return (isForTls && !JsonSearch.Find(record.Value.Span, "data"u8, "tls.crt"u8).IsEmpty)
+            || (isForPasswords && StoredObjects.ToDocument(record).Text("type") == "Opaque");
+    }
 
-    private static HashSet<(string?, string)> SecretsIn(PipelineContext context, StoreView view)
+    private static HashSet<SecretUse> SecretsIn(PipelineContext context, StoreView view)
     {
         var served = BuiltInIngress.Select(context.Values.All<IngressView>(view, null).Select(one => one.Object),
             context.Values.All<IngressClassView>(view, null).Select(one => one.Object));
-        return [.. served.SelectMany(one => one.SecretNames, (one, name) => (one.Metadata.Namespace, name))];
+        var uses = new HashSet<SecretUse>();
+        foreach (var ingress in served)
+        {
+            var @namespace = ingress.Metadata.Namespace;
+            foreach (var name in ingress.SecretNames) uses.Add(new(@namespace, name, IsForTls: true));
+            if (IngressPolicy.Of(ingress).BasicAuth is { } auth) uses.Add(new(@namespace, auth.Secret, false));
+        }
+
+        return uses;
     }
+
+    private readonly record struct SecretUse(string? Namespace, string Name, bool IsForTls);
 }

@@ -32,6 +32,7 @@ internal static class AdmissionPlugins
         new AttachmentAdmission(),
         new ImageTagAdmission(pipeline.Context),
         new RequiredHostsAdmission(pipeline.Context),
+        new IngressPolicyAdmission(pipeline.Context),
         new LocalVolumeAdmission(pipeline.Authorizer),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
 

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
@@ -27,8 +28,8 @@ internal static class IngressController
         ResourceDescriptor[] referenced = [Service.Resource, Secret.Resource];
         var memory = new IngressMemory();
         var controller = new SweepController(context, "ingress-controller", TimeSpan.FromSeconds(30),
-            [IngressView.Resource, IngressClassView.Resource, ConfigMap.Resource, Namespace.Resource, .. own,
-                .. referenced], world => Sweep(world, memory), wakes: IngressView.Resource);
+            [IngressView.Resource, IngressClassView.Resource, ConfigMap.Resource, Namespace.Resource, Node.Resource,
+                .. own, .. referenced], world => Sweep(world, memory), wakes: IngressView.Resource);
         controller.WakeOn(Lease.Resource, lease => ClaimRecord.IsRecord(lease.Namespace, lease.Name));
         controller.WakeOn(IngressClassView.Resource, _ => true);
         controller.WakeOn(Namespace.Resource, _ => true);

@@ -18,6 +18,9 @@ internal sealed class IngressMemory
         _current = [];
     }
 
+    /// <summary>Returns whether the last sweep has seen a problem.</summary>
+    public bool WasSeen(string uid, string message) => _previous.ContainsKey((uid, message));
+
     /// <summary>Returns whether an Ingress's problem needs an event, and if so assumes that it gets one.</summary>
     public bool ShouldReport(string uid, string message, DateTimeOffset now)
     {

@@ -3,9 +3,11 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Controllers.Ingresses;
 
@@ -15,6 +17,8 @@ internal sealed class IngressStatuses
     // Bounds the events of one Ingress.
     private const int ProblemsMax = 5;
 
+    private const string NotEnforced = $"{IngressPolicy.OutdatedProxy}; {IngressPolicy.OutdatedProxyRemedy}";
+
     private readonly World _world;
     private readonly IngressClaims _claims;
     private readonly IngressMemory _memory;
@@ -22,12 +26,15 @@ internal sealed class IngressStatuses
     private readonly Dictionary<(string?, string Host, string? Path, bool IsExact), string> _pathOwners = [];
     private readonly List<LoadBalancerIngress> _addresses = [], _reportedAddresses = [];
     private readonly List<(string Reason, string Message)> _proxyProblems = [];
+    private readonly Dictionary<(string?, string, bool), string?> _passwordProblems = [];
+    private readonly bool _hasOutdatedProxy;
 
     public IngressStatuses(World world, List<IngressView> served, IngressClaims claims, IngressMemory memory)
     {
         _world = world;
         _claims = claims;
         _memory = memory;
+        _hasOutdatedProxy = world.All<Lease>(BuiltInIngress.Namespace).Any(IngressPolicy.IsOutdatedProxy);
         _served = [.. served.Select(ingress => (ingress.Metadata.Namespace, ingress.Metadata.Name))];
         foreach (var ingress in claims.Admitted)
         {
@@ -65,7 +72,14 @@ internal sealed class IngressStatuses
             return;
         }
 
-        var problems = _proxyProblems.Concat(ProblemsOf(ingress)).Distinct().Take(ProblemsMax).ToList();
+        var policy = IngressPolicy.Of(ingress);
+        if (!_hasOutdatedProxy && policy.Denials.Count == 0 && _memory.WasSeen(ingress.Metadata.Uid, NotEnforced))
+        {
+            Report("Normal", IngressPolicy.EnforcedReason, "all proxies enforce the access rules");
+        }
+
+        var problems = ProblemsOf(policy).Concat(_proxyProblems).Concat(ProblemsOf(ingress))
+            .Distinct().Take(ProblemsMax).ToList();
         foreach (var (reason, message) in problems) Report("Warning", reason, message);
         if (problems.Count == 0 && _addresses.Count == 0)
         {
@@ -104,12 +118,63 @@ internal sealed class IngressStatuses
             if (report is not [_, var error]) address ??= endpoint.Address.ToString();
             else if (pod.IsAlive)
             {
-                _proxyProblems.Add(("PortUnavailable", $"{error}; to choose another, run: "
+                var cause = LoadBalancerOn(pod.Spec.NodeName, endpoint.Port) is { } service
+                    ? $"port {endpoint} is in use by the LoadBalancer Service {service}" : error;
+                _proxyProblems.Add(("PortUnavailable", $"{cause}; to choose another, run: "
                     + $"kubectl annotate --overwrite node {pod.Spec.NodeName} {key}=IP:PORT"));
             }
         }
 
         return address is null ? null : new(address, Ports: ports);
+    }
+
+    /// <summary>Returns the <c>namespace/name</c> of the Service for which a node has opened a TCP port.</summary>
+    private string? LoadBalancerOn(string? nodeName, int port)
+    {
+        var annotations = _world.Get<Node>(null, nodeName ?? "")?.Metadata.Annotations;
+        return ListAnnotation.Split(annotations?.GetValueOrDefault(ExposedStatus.NodeAnnotation)).FirstOrDefault(key =>
+            key.Split('/') is [var @namespace, var name] && _world.Get<Service>(@namespace, name) is { } service
+            && service.Spec.Ports.Any(one => one.Port == port && one.Protocol is null or "TCP"));
+    }
+
+    private IEnumerable<(string Reason, string Message)> ProblemsOf(IngressPolicy policy)
+    {
+        if (policy.RestrictsAccess && _hasOutdatedProxy) yield return (IngressPolicy.NotEnforcedReason, NotEnforced);
+        foreach (var denial in _hasOutdatedProxy ? [] : policy.Denials)
+        {
+            var message = $"all requests get 403: {denial}; {AnnotationProblem.DenialRemedy}";
+            yield return (IngressPolicy.DeniedReason, message);
+        }
+
+        if (policy.BasicAuth is { } basic && PasswordProblemOf(policy.Namespace, basic) is { } ofPasswords)
+        {
+            yield return ("InvalidPasswords", ofPasswords);
+        }
+
+        if (policy.ForwardAuth?.Service is { } service && ProblemOf(policy.Namespace, service) is { } problem)
+        {
+            yield return ("InvalidBackend", $"auth-url: {problem}");
+        }
+    }
+
+    // The reader may have no access to the Secret, so the message names no user.
+    private string? PasswordProblemOf(string? @namespace, BasicAuthRule rule)
+    {
+        var key = (@namespace, rule.Secret, rule.IsMap);
+        if (_passwordProblems.TryGetValue(key, out var problem)) return problem;
+        var hashes = PasswordFile.Read(_world.Get<Secret>(@namespace, rule.Secret), rule.IsMap).Values;
+        if (hashes.Count == 0)
+        {
+            problem = $"Secret {rule.Secret} is missing or has no users, so all requests get 503; create it with: "
+                + $"kubectl create secret generic {rule.Secret} --from-file={PasswordFile.Key}=FILE";
+        }
+        else if (!hashes.All(PasswordFile.IsSupported))
+        {
+            problem = $"Secret {rule.Secret} has a hash that is not supported, whose user cannot log in; "
+                + "use `htpasswd -B`, with a cost of at most 12";
+        }
+
+        return _passwordProblems[key] = problem;
     }
 
     private IEnumerable<(string Reason, string Message)> ProblemsOf(IngressView ingress)

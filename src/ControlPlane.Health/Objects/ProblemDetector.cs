@@ -48,7 +48,7 @@ internal static class ProblemDetector
             .. ClaimProblems.Of(cluster),
             .. WebhookProblems.Of(cluster, services),
             .. PluginProblems.Of(cluster),
-            .. CertificateProblems.Of(cluster),
+            .. IngressProblems.Of(cluster),
             .. BackupProblems.Of(cluster),
             .. SpreadProblems.Of(cluster).ExceptBy(ofWorkloads.Select(one => one.About), one => one.About),
         ];

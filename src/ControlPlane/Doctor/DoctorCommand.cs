@@ -68,9 +68,11 @@ internal static class DoctorCommand
                 ? await ReplicaCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken)
                 : ReplicaCheck.WithoutLeader;
             var credentials = survey.HasLeader ? await CredentialCheck.RunAsync(cluster.Client, cancellationToken) : [];
+            var ingresses = survey.HasLeader
+                ? await IngressCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken) : [];
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Members.Count}, nodes: {survey.Nodes.Count})",
-                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. replicas, .. credentials]);
+                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. replicas, .. credentials, .. ingresses]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {

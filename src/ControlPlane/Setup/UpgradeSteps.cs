@@ -13,6 +13,7 @@ using ControlPlane.Client.Http;
 using ControlPlane.Commands.Backups;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Commands.Membership;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 
@@ -25,7 +26,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
 
     /// <summary>Checks that the cluster can spare this host's server, saves a snapshot and moves the leader.</summary>
     /// <exception cref="UserException">The restart would cost the quorum, or the binary is too old.</exception>
-    public async Task PrepareRestartAsync(string name, bool isUpgrade, bool ignoresQuorum, CancellationToken stop)
+    public async Task PrepareRestartAsync(string name, bool isUpgrade, bool ignoresChecks, CancellationToken stop)
     {
         MemberListing listing;
         try
@@ -46,7 +47,8 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
 
         if (listing.Members.FirstOrDefault(member => member.Role == "leader") is not { } leader) return;
         var problem = QuorumProblemOf(listing.Members, name);
-        if (problem is not null && !ignoresQuorum) throw new UserException(problem);
+        if (problem is not null && !ignoresChecks) throw new UserException(problem);
+        if (isUpgrade && !ignoresChecks) await RequireNoClosedIngressAsync(stop);
         if (isUpgrade)
         {
             // A rollback must not replace the snapshot from before the upgrade.
@@ -126,6 +128,15 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     {
         var text = gitVersion.Split(VersionMarker) is [_, var product] ? product.Split('-')[0] : "";
         return !Version.TryParse(text, out var release) || release < Version.Parse(own.Split('-')[0]);
+    }
+
+    /// <exception cref="UserException">The upgraded proxies would deny all requests of an Ingress.</exception>
+    internal async Task RequireNoClosedIngressAsync(CancellationToken stop)
+    {
+        var closed = (await IngressCheck.ReadAsync(cluster.Client, stop)).ClosedByUpgrade.ToList();
+        if (closed.Count == 0) return;
+        throw new UserException($"the upgrade would close Ingresses. For each, {AnnotationProblem.DenialRemedy}. "
+            + "To let them close, add --ignore-checks", [.. closed.Select(finding => finding.Problem)]);
     }
 
     private static bool IsLiveVoter(ListedMember member) => !member.IsLearner && member.State == ListedMember.Reachable;

@@ -73,7 +73,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
         var routes = new IngressRoutes(IngressClaims.ByAge(oldestFirst),
             ids.Select(one => ServiceOf(one.Namespace, one.Id)),
             ids.Select(one => SliceOf(one.Namespace, one.Id, one.Id)));
-        Assert.Equal(expected, routes.Match(host, path)?.Next(null)?.Port);
+        Assert.Equal(expected, routes.Match(host, path).Route?.Upstream.Value.Next(null)?.Port);
         Assert.All(routes.SecretsFor("a.test"), secret => Assert.Equal("one", secret.Namespace));
     }
 
@@ -181,6 +181,27 @@ public sealed class IngressProxyTests : IAsyncDisposable
         var probe = await UrlProbe.SendAsync(url, "127.0.0.1", ["new", "starting"], Token);
         Assert.Equal(
             new(url, problem, IsRefuted: problem is not null) { Status = problem is null ? 200 : null }, probe);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(4)]
+    public async Task A_get_that_pods_drop_is_sent_twice_also_over_idle_connections(int earlierRequests)
+    {
+        var count = 0;
+        Task Serve(HttpContext context)
+        {
+            if (context.Request.Path != "/fatal") return Task.CompletedTask;
+            Interlocked.Increment(ref count);
+            context.Abort();
+            return Task.CompletedTask;
+        }
+
+        Route(await StartPodAsync(Serve), await StartPodAsync(Serve), await StartPodAsync(Serve));
+        var proxy = await ListenAsync();
+        for (var i = 0; i < earlierRequests; i++) await _http.GetStringAsync($"http://{proxy}", Token);
+        using var response = await _http.GetAsync($"http://{proxy}/fatal", Token);
+        Assert.Equal((HttpStatusCode.BadGateway, 2), (response.StatusCode, count));
     }
 
     [Fact]

@@ -100,6 +100,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Give apps a role that is no superuser in new PostgreSQL databases",
         check: "Migrations that create roles or untrusted extensions need `superuser` or `extensions` in Appfile.yaml");
 
+    internal static ClusterFeature IngressRedirects { get; } = Add(ProductRelease.V05, "ingress-redirects",
+        "Apply the redirects, rewrites and regular expressions in the annotations of Ingresses",
+        check: "Check `kubectl get ingresses -A -o yaml` for nginx's annotations; Helm charts often set some");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

@@ -57,10 +57,10 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
         var domains = namespaces.ToDictionary(one => one.Metadata.Name, one => ListAnnotation.Split(
             one.Metadata.Annotations?.GetValueOrDefault(Namespace.IngressDomainsAnnotation)));
         var uses = from ingress in claims.Admitted
-                   let covered = (ingress.Spec.Tls ?? []).Where(tls => tls.SecretName is not null)
-                       .SelectMany(tls => (tls.Hosts ?? []).DefaultIfEmpty("")).ToHashSet()
-                   from host in ingress.Hosts
-                   where host != "" && !IsIn(host, "localhost") && claims.Serves(ingress, host)
+                   let covered = ingress.TlsHosts()
+                   let aliases = claims.WwwAliasesOf(ingress).Select(one => one.Alias)
+                   from host in ingress.Hosts.Where(host => claims.Serves(ingress, host)).Concat(aliases)
+                   where host != "" && !IsIn(host, "localhost")
                    group (ingress, HasOwn: covered.Overlaps([host, IngressClaims.WildcardOf(host), ""])) by host;
         var hosts = new List<AcmeHost>();
         var counts = new Dictionary<string, int>();

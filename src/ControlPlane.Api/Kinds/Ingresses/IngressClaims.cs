@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
 
@@ -16,7 +17,7 @@ public sealed class IngressClaims
     /// <summary>A namespace's budget of Ingresses, rules, paths, TLS entries and TLS hosts together.</summary>
     public const int SizeMax = 5000;
 
-    /// <summary>A namespace's budget of TLS Secrets, each of which costs every proxy a watch.</summary>
+    /// <summary>A namespace's budget of TLS and password Secrets, each of which costs every proxy a watch.</summary>
     public const int SecretsMax = 500;
 
     private readonly Dictionary<string, string?> _owners = [];
@@ -55,10 +56,11 @@ public sealed class IngressClaims
         }
 
         Admitted = [.. served.Where(ingress => !IsOverBudget(ingress))];
+        OverBudget = [.. served.Where(IsOverBudget)];
 
         // An Ingress that outgrows the budget keeps its hosts, or a waiting namespace would get their requests for
         // good. The bound keeps the record within the size of an annotation.
-        var kept = served.Where(IsOverBudget).GroupBy(one => one.Metadata.Namespace).SelectMany(ingresses => ingresses
+        var kept = OverBudget.GroupBy(one => one.Metadata.Namespace).SelectMany(ingresses => ingresses
             .SelectMany(HostsOf).Where(one => WasServing(one.Ingress, one.Host)).Take(SizeMax));
         AssignHosts(from one in Admitted.SelectMany(HostsOf).Concat(kept)
                     where IsAvailableTo(one.Ingress.Metadata.Namespace, one.Host)
@@ -75,13 +77,23 @@ public sealed class IngressClaims
     /// <summary>The namespace of each host, including those that an Ingress beyond its budget keeps.</summary>
     public IReadOnlyDictionary<string, string?> Owners => _owners;
 
+    internal IReadOnlyList<IngressView> OverBudget { get; } = [];
+
+    /// <summary>Whether the feature is on that <see cref="RoutingRules"/> need.</summary>
+    internal bool HasRoutingRules { get; private set; }
+
     /// <summary>Applies the rules of tenant isolation if that feature is enabled, and otherwise those of age.</summary>
     /// <param name="served">The result of <see cref="BuiltInIngress.Select"/>.</param>
     /// <param name="features">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
     /// <param name="records">Leases of <c>kube-system</c>, among them the last <see cref="Records"/>.</param>
     public static IngressClaims Of(
-        List<IngressView> served, ConfigMap? features, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records) =>
-        ClusterFeature.TenantIsolation.IsEnabledIn(features) ? new(served, namespaces, records) : ByAge(served);
+        List<IngressView> served, ConfigMap? features, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records)
+    {
+        var isIsolated = ClusterFeature.TenantIsolation.IsEnabledIn(features);
+        var claims = isIsolated ? new IngressClaims(served, namespaces, records) : ByAge(served);
+        claims.HasRoutingRules = ClusterFeature.IngressRedirects.IsEnabledIn(features);
+        return claims;
+    }
 
     /// <summary>Gives each host to the namespace of the oldest Ingress that names it, without budgets.</summary>
     public static IngressClaims ByAge(List<IngressView> served) => new(served);
@@ -121,6 +133,21 @@ public sealed class IngressClaims
         .Concat(_owners.Select(owner => (Namespace: owner.Value, claim: owner.Key)))
         .GroupBy(one => one.Namespace!, one => one.claim, ClaimRecord.For);
 
+    /// <summary>Returns the names of <c>from-to-www-redirect</c>. They never take a name from an Ingress.</summary>
+    internal IEnumerable<(string Alias, string Host)> WwwAliasesOf(IngressView ingress)
+    {
+        const string Www = "www.";
+        if (!HasRoutingRules || IngressPolicy.Of(ingress).Routing is not { RedirectsWww: true }) return [];
+        var @namespace = ingress.Metadata.Namespace;
+        return from host in ingress.Hosts
+               where Serves(ingress, host) && !host.StartsWith(Www + Www, StringComparison.Ordinal)
+               let alias = host.StartsWith(Www, StringComparison.Ordinal) ? host[Www.Length..] : Www + host
+               where ObjectNames.Dns1123SubdomainProblem(alias) is null && IsAvailableTo(@namespace, alias)
+               where !_owners.ContainsKey(alias)
+               where _owners.GetValueOrDefault(WildcardOf(alias), @namespace) == @namespace
+               select (alias, host);
+    }
+
     private static int SizeOf(IngressView ingress) => 1
         + (ingress.Spec.Rules?.Sum(rule => 1 + (rule.Http?.Paths?.Count ?? 0)) ?? 0)
         + (ingress.Spec.Tls?.Sum(tls => 1 + (tls.Hosts?.Count ?? 0)) ?? 0);
@@ -129,7 +156,7 @@ public sealed class IngressClaims
     private static string UidClaimOf(IngressView ingress) => $"{ingress.Metadata.Uid}/";
 
     private static string SizeClaimOf(IngressView ingress) =>
-        $"{ingress.Metadata.Uid}/{SizeOf(ingress)}/{string.Join('/', ingress.SecretNames)}";
+        $"{ingress.Metadata.Uid}/{SizeOf(ingress)}/{string.Join('/', IngressPolicy.SecretsOf(ingress))}";
 
     private static void Add(Dictionary<string, HashSet<string?>> sets, string key, string? @namespace)
     {
@@ -144,7 +171,7 @@ public sealed class IngressClaims
         foreach (var ingress in byPrecedence)
         {
             var size = SizeOf(ingress);
-            var added = ingress.SecretNames.Where(name => !secrets.Contains(name)).ToHashSet();
+            var added = IngressPolicy.SecretsOf(ingress).Where(name => !secrets.Contains(name)).ToHashSet();
             if (used + size > SizeMax || secrets.Count + added.Count > SecretsMax)
             {
                 _overBudget.Add((ingress.Metadata.Namespace, ingress.Metadata.Name));

@@ -37,6 +37,10 @@ public sealed record IngressView : IResource<IngressView>
     /// <summary>The names of the TLS Secrets, which are in the namespace of the Ingress.</summary>
     [JsonIgnore]
     public IEnumerable<string> SecretNames => (Spec.Tls ?? []).Select(tls => tls.SecretName).OfType<string>();
+
+    /// <summary>Returns the names and wildcards that have a TLS Secret. "" stands for all hosts.</summary>
+    internal HashSet<string> TlsHosts() => [.. (Spec.Tls ?? []).Where(tls => tls.SecretName is not null)
+        .SelectMany(tls => (tls.Hosts ?? []).DefaultIfEmpty(""))];
 }
 
 public sealed record IngressSpec(

@@ -77,8 +77,8 @@ public sealed class IngressControllerTests
 
         // Neither a wildcard nor a rule without a host gets an assigned name that its assignee does not serve.
         var routes = new IngressRoutes(Claims(), [], []);
-        Assert.All(["SHOP.test.", "a.b.shop.test"], host => Assert.Null(routes.Match(host, "/")));
-        Assert.All(["a.test", "a.shop.test", "myshop.test"], host => Assert.NotNull(routes.Match(host, "/")));
+        Assert.All(["SHOP.test.", "a.b.shop.test"], host => Assert.Null(routes.Match(host, "/").Route));
+        Assert.All(["a.test", "a.shop.test", "myshop.test"], host => Assert.NotNull(routes.Match(host, "/").Route));
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public sealed class IngressControllerTests
     {
         Apply(IngressOf("blue", "web", age: 2, "shop.test"), IngressOf("red", "web", age: 1, "shop.test", ""));
         Apply(IngressOf("blue", "web", age: 2, [.. Enumerable.Repeat("shop.test", 2500)]));
-        Assert.Null(new IngressRoutes(Claims(), [], []).Match("shop.test", "/"));
+        Assert.Null(new IngressRoutes(Claims(), [], []).Match("shop.test", "/").Route);
         Apply(IngressOf("blue", "web", age: 2, "shop.test"));
         Assert.True(HasAddress("blue", "web"));
     }
@@ -185,6 +185,46 @@ public sealed class IngressControllerTests
             var world = World.Of(node, before);
             return world.After(new LoadBalancerReconciler().Reconcile(before, world)).Get<Service>("blue", "web")!;
         }
+    }
+
+    [Fact]
+    public void A_protected_Ingress_is_a_problem_until_every_proxy_enforces_rules()
+    {
+        var ingress = IngressOf("blue", "web", age: 1, "a.test");
+        var allowlist = Map($"{IngressPolicy.Nginx}whitelist-source-range", "10.0.0.0/8");
+        Apply(ingress with { Metadata = ingress.Metadata with { Annotations = allowlist } });
+        Assert.Equal(["RulesNotEnforced"], Reasons());
+        Apply(LeaseWith(IngressPolicy.SupportAnnotation, "true"));
+        Assert.Equal(["RulesNotEnforced", "RulesEnforced"], Reasons());
+
+        IEnumerable<string> Reasons() => _events.Select(one => one.Reason).Where(one => one != "InvalidBackend");
+    }
+
+    [Theory]
+    [InlineData(80, "the LoadBalancer Service edge/traefik;")]
+    [InlineData(81, "another process;")]
+    public void A_port_that_a_LoadBalancer_holds_is_reported_with_its_Service(int port, string holder)
+    {
+        Apply(IngressOf("blue", "web", age: 1, "a.test"),
+            ProxyPod(isReady: false) with { Spec = new() { NodeName = "n" } },
+            LeaseWith(BuiltInIngress.HttpAnnotation, "10.0.0.1:80 port 0.0.0.0:80 is in use by another process"),
+            new Node
+            {
+                Metadata = new() { Name = "n", Annotations = Map(ExposedStatus.NodeAnnotation, "edge/traefik") },
+            },
+            new Service
+            {
+                Metadata = new() { Namespace = "edge", Name = "traefik" },
+                Spec = new() { Type = "LoadBalancer", Ports = [new() { Port = port }] },
+            });
+        Assert.Contains(holder, Assert.Single(_events, one => one.Reason == "PortUnavailable").Message);
+    }
+
+    private Lease LeaseWith(string key, string value)
+    {
+        var lease = _world.Get<Lease>(ProxyName.Namespace, ProxyName.Name)!;
+        var annotations = lease.Metadata.Annotations!.ToImmutableDictionary().SetItem(key, value);
+        return lease with { Metadata = lease.Metadata with { Annotations = annotations } };
     }
 
     private static ImmutableDictionary<string, string> Map(string key, string value) =>

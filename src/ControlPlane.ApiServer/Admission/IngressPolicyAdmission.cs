@@ -1,0 +1,82 @@
+using System.Text.Json;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+
+namespace ControlPlane.ApiServer.Admission;
+
+/// <summary>
+/// Warns about the annotations of an Ingress that deny all requests or have no effect, and implements
+/// <see cref="IngressPolicy.RequireAnnotation"/> for tenants, who may not read the proxies' Leases.
+/// </summary>
+internal sealed class IngressPolicyAdmission(PipelineContext context) : AdmissionPlugin
+{
+    private const int WarningsMax = 50;
+    private const string Outdated = $"{IngressPolicy.OutdatedProxy}; {IngressPolicy.OutdatedProxyRemedy}";
+
+    private static readonly string Disabled = "redirects, rewrites and regular expressions have no effect; run: "
+        + $"controlplane feature enable {ClusterFeature.IngressRedirects.Name}";
+
+    public override bool Handles(in AdmissionTarget target) =>
+        target.Resource == IngressView.Resource && target.Subresource is null && target.WritesObject;
+
+    // The removal shows the client that this server knows the annotation.
+    public override void Mutate(AdmissionRequest request)
+    {
+        var annotations = request.Object.Object("metadata", "annotations");
+        if (annotations.TextOrNull(IngressPolicy.RequireAnnotation) is not { } kind) return;
+        annotations!.Remove(IngressPolicy.RequireAnnotation);
+        if (ObstacleOf(request, needsRedirects: kind == "redirects") is not { } obstacle) return;
+        throw ApiErrors.Forbidden(IngressView.Resource, request.Name, obstacle);
+    }
+
+    public override void Validate(AdmissionRequest request)
+    {
+        if (request.Object.At("metadata", "annotations") is null || ServedPolicyOf(request) is not { } policy) return;
+        var denials = policy.Denials.Select(one =>
+            $"metadata.annotations[{one.Key}]: all requests get 403: {one.Reason}; {AnnotationProblem.DenialRemedy}");
+        var others = policy.Ineffective.Select(one => $"metadata.annotations[{one.Key}]: has no effect: {one.Reason}");
+        foreach (var warning in denials.Concat(others).Take(WarningsMax)) request.Warnings.Add(warning);
+        if (policy.Routing is not null && !request.View.IsEnabled(ClusterFeature.IngressRedirects))
+        {
+            request.Warnings.Add($"metadata.annotations: {Disabled}");
+        }
+
+        if (policy.RestrictsAccess && ProxiesOf(request).Exists(IngressPolicy.IsOutdatedProxy))
+        {
+            request.Warnings.Add($"metadata.annotations: {Outdated}");
+        }
+    }
+
+    private string? ObstacleOf(AdmissionRequest request, bool needsRedirects)
+    {
+        if (ServedPolicyOf(request) is null)
+        {
+            return "the built-in ingress does not serve it; use the annotations of its own controller";
+        }
+
+        var proxies = ProxiesOf(request);
+        if (proxies.Count == 0) return "no ingress proxy runs yet; see the events of the Ingress";
+        if (proxies.Exists(IngressPolicy.IsOutdatedProxy)) return Outdated;
+        return needsRedirects && !request.View.IsEnabled(ClusterFeature.IngressRedirects) ? Disabled : null;
+    }
+
+    private IngressPolicy? ServedPolicyOf(AdmissionRequest request)
+    {
+        if (!request.View.IsEnabled(ClusterFeature.Ingress)) return null;
+        var ingress = request.Object.Deserialize(IngressView.TypeInfo)!;
+        var isServed = BuiltInIngress.Select([ingress], All<IngressClassView>(request, null)).Count > 0;
+        return isServed ? IngressPolicy.Of(ingress) : null;
+    }
+
+    private List<Lease> ProxiesOf(AdmissionRequest request) => [.. All<Lease>(request, BuiltInIngress.Namespace)
+        .Where(lease => BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name))];
+
+    private IEnumerable<T> All<T>(AdmissionRequest request, string? @namespace) where T : class, IResource<T> =>
+        context.Values.All<T>(request.View, @namespace).Select(one => one.Object);
+}

@@ -1,0 +1,73 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Client;
+using ControlPlane.Health.Objects;
+
+namespace ControlPlane.Health.Surveys;
+
+/// <summary>
+/// Names the Ingresses that are closed, unprotected or without a proxy. It reads their annotations itself, so that a
+/// new binary can check a cluster before its upgrade.
+/// </summary>
+internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedProxy, IEnumerable<Event> warnings)
+{
+    // The first Ingress starts the proxy.
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(1);
+
+    private readonly ILookup<string?, Event> _causes = warnings
+        .Where(one => one.Reason is "PortUnavailable" or "NoIngressNodes" or "HostConflict" or "OverBudget")
+        .OrderByDescending(ClusterSnapshot.TimeOf).ToLookup(one => one.InvolvedObject.Uid);
+
+    /// <summary>The Ingresses that are served today, and respond with 403 once the proxies are upgraded.</summary>
+    public IEnumerable<Finding> ClosedByUpgrade => hasOutdatedProxy ? served.SelectMany(DenialsOf) : [];
+
+    public static Task<IEnumerable<Finding>> RunAsync(
+        IResourceClient client, TimeProvider time, CancellationToken cancellationToken) => ObjectReads.RunAsync(
+        async stop => (await ReadAsync(client, stop)).Find(time.GetUtcNow()),
+        error => [ObjectReads.NotChecked(error).ToFinding(DoctorCheck.Network)], cancellationToken);
+
+    public static async Task<IngressCheck> ReadAsync(IResourceClient client, CancellationToken stop)
+    {
+        var ingresses = await client.ListAsync<IngressView>(ListQuery.All, stop);
+        var served = BuiltInIngress.Select(ingresses, await client.ListAsync<IngressClassView>(ListQuery.All, stop));
+        if (served.Count == 0) return new(served, hasOutdatedProxy: false, []);
+        var leases = await client.ListAsync<Lease>(new ListQuery(BuiltInIngress.Namespace), stop);
+        var query = new ListQuery(null, FieldSelector: "involvedObject.kind=Ingress,type=Warning");
+        return new(served, leases.Any(IngressPolicy.IsOutdatedProxy), await client.ListAsync<Event>(query, stop));
+    }
+
+    public IEnumerable<Finding> Find(DateTimeOffset now)
+    {
+        foreach (var ingress in served)
+        {
+            foreach (var denial in DenialsOf(ingress)) yield return denial;
+            if (hasOutdatedProxy && IngressPolicy.Of(ingress) is { RestrictsAccess: true, Denials.Count: 0 })
+            {
+                yield return About(
+                    ingress, $"is not protected: {IngressPolicy.OutdatedProxy}", IngressPolicy.OutdatedProxyRemedy);
+            }
+
+            if (ingress.Status?.LoadBalancer?.Ingress is [_, ..]) continue;
+            var cause = _causes[ingress.Metadata.Uid].FirstOrDefault();
+            if (cause is null && now - ingress.Metadata.CreationTimestamp < StartTimeout) continue;
+            var remedy = cause?.Message
+                ?? $"see: kubectl -n {BuiltInIngress.Namespace} describe pod {BuiltInIngress.Name}";
+            yield return About(ingress, "has no address, because no ready proxy serves it", remedy) with
+            {
+                IsError = cause?.Reason == "PortUnavailable",
+            };
+        }
+    }
+
+    private static Finding About(IngressView ingress, string what, string remedy) => new(DoctorCheck.Network,
+        IsError: true, $"ingress {ingress.Metadata.Namespace}/{ingress.Metadata.Name} {what}", remedy);
+
+    private IEnumerable<Finding> DenialsOf(IngressView ingress)
+    {
+        var what = hasOutdatedProxy ? "will respond with 403 after the upgrade" : "responds with 403";
+        return IngressPolicy.Of(ingress).Denials
+            .Select(denial => About(ingress, $"{what}: {denial}", AnnotationProblem.DenialRemedy));
+    }
+}
