@@ -116,7 +116,9 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         (request.IsDryRun ? terminal.Error : terminal.Out).WriteLines(plan.Report);
         var unread = Appfile.MisspelledFilesIn(request.Directory)
             .Select(name => $"ignoring {name}; if it has the app's settings, rename it to {Appfile.FileName}");
-        string[] warnings = [.. plan.Warnings, .. files.Warnings, .. unread];
+        var web = plan.Processes.GetValueOrDefault(Procfile.Web);
+        var workers = GunicornWorkers.WarningsOf(new Project(request.Directory, files.Paths), web);
+        string[] warnings = [.. plan.Warnings, .. files.Warnings, .. unread, .. workers];
         terminal.Error.WriteLines(warnings.Select(warning => $"warning: {warning}"));
     }
 

@@ -75,7 +75,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
             // A failed pod explains the most, and then one that is not ready.
             var worst = pods.OrderBy(pod => FailureOf(pod, process) is null).ThenBy(pod => !check.HasFailed(pod))
                 .ThenBy(pod => pod.IsReady).ThenBy(pod => !unproven.Contains(pod)).FirstOrDefault();
-            var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, workload);
+            var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, workload, all);
             if (isDone && unproven.Count == 0)
             {
                 string[] lines = isJob
@@ -134,7 +134,9 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     private static bool IsOf(JsonObject? template, Pod pod) => IdentifyingAnnotations.All(key =>
         pod.Metadata.Annotations?.GetValueOrDefault(key) == template.TextOrNull("metadata", "annotations", key));
 
-    private string ReasonForNoPod(List<Pod> all) => all.Any(pod => pod.Metadata.IsBeingDeleted && !pod.IsFinished)
+    private static bool IsStopping(Pod pod) => pod.Metadata.IsBeingDeleted && !pod.IsFinished;
+
+    private string ReasonForNoPod(List<Pod> all) => all.Exists(IsStopping)
         ? "the previous version is still stopping"
         : $"it has no pod; `controlplane get events -n {app.Namespace}` shows why";
 
@@ -175,7 +177,8 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     private static (bool IsDone, string? Failure) StateOf(Job job) =>
         (job.IsComplete, job.IsFailed ? job.Status.Conditions.Find("Failed")!.Message ?? "its Job failed" : null);
 
-    private static (bool IsDone, string? Failure) StateOf(ResourceObject current, ResourceObject written)
+    private static (bool IsDone, string? Failure) StateOf(
+        ResourceObject current, ResourceObject written, List<Pod> pods)
     {
         var deployment = current.As<Deployment>();
         var status = deployment.Status;
@@ -188,8 +191,10 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         if (deployment.Spec.Paused == true) return (false, "its Deployment is paused; run `kubectl rollout resume`");
         if (status.ObservedGeneration < deployment.Metadata.Generation) return (false, null);
 
-        // A quota may reject some of the surge pods while the rollout still progresses.
-        var rejection = status.UpdatedReplicas == 0 ? status.Conditions.Find("ReplicaFailure")?.Message : null;
+        // A quota may reject some of the surge pods while the rollout still progresses, and all of them while
+        // those of the release before the last one drain.
+        var isStuck = status.UpdatedReplicas == 0 && !pods.Exists(IsStopping);
+        var rejection = isStuck ? status.Conditions.Find("ReplicaFailure")?.Message : null;
         return (status.UpdatedReplicas == wanted && status.Replicas == wanted && status.AvailableReplicas == wanted,
             rejection);
     }

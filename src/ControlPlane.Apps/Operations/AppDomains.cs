@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
@@ -57,13 +58,13 @@ internal static class AppDomains
         await app.AnnounceAsync(release, stop);
     }
 
-    private static async Task<List<string>> HostsAsync(AppStore store, CancellationToken stop)
-    {
-        if (await store.FindOwnAsync(store.KeyOf(IngressView.Resource), stop) is { } ingress)
-        {
-            return AppVersion.HostsOf(ingress.ToDocument());
-        }
+    public static async Task<List<string>> HostsAsync(AppStore store, CancellationToken stop) =>
+        AppVersion.HostsOf((await IngressAsync(store, stop)).ToDocument());
 
+    /// <exception cref="UserException">The app has none.</exception>
+    public static async Task<ResourceObject> IngressAsync(AppStore store, CancellationToken stop)
+    {
+        if (await store.FindOwnAsync(store.KeyOf(IngressView.Resource), stop) is { } ingress) return ingress;
         await store.CurrentAsync(stop);
         throw new UserException($"{store.Name} has no Ingress, and so no hosts; deploy it with a web process");
     }

@@ -38,8 +38,7 @@ internal static class DjangoRecipe
         """;
 
     // The proxy is the only client, and its X-Forwarded-Proto is what Django's CSRF check needs behind HTTPS.
-    private const string Start =
-        "python3 -m gunicorn --bind 0.0.0.0:$PORT --forwarded-allow-ips '*' controlplane_wsgi:application";
+    private const string Start = "python3 -m gunicorn --bind 0.0.0.0:$PORT --forwarded-allow-ips '*'";
 
     public static bool Matches(Project project) => project.Read("manage.py").Contains("django");
 
@@ -47,12 +46,13 @@ internal static class DjangoRecipe
     {
         if (!Matches(project)) return python;
         var settings = project.Find("manage.py", """DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+)["']""");
+        var threads = GunicornWorkers.AreChosen(project, Start) ? "" : $" {GunicornWorkers.Threads}";
         return python with
         {
             Title = python.Title.Replace("Python", "Django"),
             Command = $"{python.Command}\n{CollectStatic}",
             Files = [.. python.Files, "manage.py"],
-            WebCommand = settings is null ? null : Start,
+            WebCommand = settings is null ? null : $"{Start}{threads} controlplane_wsgi:application",
             WebSetup = $"settings={settings}\n{Server}",
         };
     }

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Controllers.Acme;
 
 namespace ControlPlane.Apps.Releases;
@@ -23,5 +24,15 @@ internal static class AppAddress
         }
 
         return null;
+    }
+
+    /// <summary>Returns the hosts without a certificate, if a user has written <c>spec.tls</c> for others.</summary>
+    public static IEnumerable<string> HostsWithoutTls(IngressView ingress)
+    {
+        var covered = ingress.TlsHosts();
+        if (covered.Count == 0) return [];
+        var certified = ingress.Metadata.Annotations?.GetValueOrDefault(CertifiedHosts.Annotation)?.Split(',') ?? [];
+        return ingress.Hosts.Except(certified)
+            .Where(host => host != "" && !covered.Overlaps([host, IngressClaims.WildcardOf(host), ""]));
     }
 }

@@ -119,7 +119,11 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         if (obsolete.Contains(KeyOf(Procfile.Web))) obsolete.InsertRange(0, [ingress, Store.KeyOf(Service.Resource)]);
         foreach (var key in obsolete)
         {
-            if (await Store.FindOwnAsync(key, stop) is null) continue;
+            if (await Store.FindOwnAsync(key, stop) is not { } stored) continue;
+
+            // A rollback would create the Ingress again, without its rules.
+            var policy = key == ingress ? IngressPolicy.Of(stored.As<IngressView>()) : null;
+            if (policy is { RestrictsAccess: true } or { Routing.HostRedirects: not null }) continue;
             deleted.Add(ObjectLabel.Of(await RecordAsync(key, PendingAction.Obsolete)));
         }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -34,6 +35,13 @@ internal static class AppUrl
         var key = app.Store.KeyOf(IngressView.Resource);
         var (ingress, status) = await ProgressIndicator.ShowAsync(
             terminal, "waiting for the Ingress", WaitForAddressAsync(app.Cluster, key, stop));
+        var view = ingress.Deserialize(IngressView.TypeInfo)!;
+        foreach (var host in HostsWithoutTls(view))
+        {
+            terminal.Error.WriteLine($"warning: {host} has no certificate, because spec.tls does not list it. Unless "
+                + $"ACME issues one, add it: kubectl edit -n {key.Namespace} ingress/{key.Name}");
+        }
+
         if (UrlOf(ingress) is not var (url, address))
         {
             var reason = status
@@ -59,8 +67,16 @@ internal static class AppUrl
         if (problem is null) terminal.Out.WriteLine($"Deployed: {terminal.Colorize(url.AbsoluteUri, Color.Green)}");
         else terminal.Error.WriteLine($"warning: v{release.Number} runs, but {url} failed from this host: {problem}");
 
-        // The release has passed its check, which is off or asks for another path.
-        if (probe.Status >= 500) terminal.Error.WriteLine($"warning: {url} responds with {probe.Status}");
+        if (IngressPolicy.Of(view).MaintenancePage is not null)
+        {
+            terminal.Out.WriteLine("Visitors get the maintenance page. To end that: controlplane app maintenance off");
+        }
+        else if (probe.Status >= 500)
+        {
+            // The release has passed its check, which is off or asks for another path.
+            terminal.Error.WriteLine($"warning: {url} responds with {probe.Status}");
+        }
+
         var isLocal = url.Host.EndsWith(".localhost", StringComparison.Ordinal);
         if (isLocal && ApiAddresses.Address(address) is { } ip && IPAddress.IsLoopback(ip)) return;
         terminal.Out.WriteLine($"{(isLocal ? "Set a --host that resolves" : "The name must resolve")} to {address}. "

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Apps.Settings;
 
@@ -22,6 +23,7 @@ internal sealed record ProcessSettings(JsonObject? Document)
         .. WorkerRules,
         new("health", value => value.Text().StartsWith('/') || value.Flag() == false,
             $"{SettingRule.PathExpected}, or false"),
+        new("drain", value => SecondsOf(value) is not null, "a duration from 1s to 1h, such as 90s"),
     ];
 
     public bool IsDeclared => Document is not null;
@@ -41,6 +43,9 @@ internal sealed record ProcessSettings(JsonObject? Document)
     /// <summary>Whether new pods get no HTTP request: <c>health: false</c>.</summary>
     public bool IsCheckDisabled => Document.Flag("health") == false;
 
+    /// <summary>How long an old pod keeps running before it gets SIGTERM, or null for the default.</summary>
+    public long? DrainSeconds => SecondsOf(Document.At("drain"));
+
     public IReadOnlyList<VolumeSettings> Volumes =>
         [.. (Document.Object("volumes") ?? []).Select(entry => new VolumeSettings(entry.Key, entry.Value))];
 
@@ -53,7 +58,10 @@ internal sealed record ProcessSettings(JsonObject? Document)
         {
             var path = $"{Section}.{name}";
             SettingRule.Validate(entry, path, RulesOf(name));
-            foreach (var volume in new ProcessSettings(entry as JsonObject).Volumes) volume.Validate(path);
+            var settings = new ProcessSettings(entry as JsonObject);
+            foreach (var volume in settings.Volumes) volume.Validate(path);
+            if (settings is not { DrainSeconds: not null, Volumes.Count: > 0 }) continue;
+            throw SettingRule.Error($"{path}.drain would keep a process with a volume down for that long; remove it");
         }
 
         SettingRule[] RulesOf(string name)
@@ -68,6 +76,10 @@ internal sealed record ProcessSettings(JsonObject? Document)
     public bool HasSameMemory(ProcessSettings other) => HasSame("memory", other);
 
     public bool HasSameVolumes(ProcessSettings other) => HasSame("volumes", other);
+
+    private static long? SecondsOf(JsonNode? value) =>
+        Durations.TryParse(value.Text(), out var time) && time.TotalSeconds is >= 1 and <= 3600
+            ? (long)Math.Ceiling(time.TotalSeconds) : null;
 
     // Compares what was written, so setting a field to its default is a change.
     private bool HasSame(string key, ProcessSettings other) =>

@@ -47,16 +47,11 @@ internal sealed partial record AppVersion
             requests["memory"] = SettingDefaults.ProcessMemoryRequest;
         }
 
-        if (process == Procfile.Web)
-        {
-            container["readinessProbe"] = WebProbes.NewProbe(path: null);
-
-            // Keep serving until the proxies have seen that the pod is terminating.
-            container["lifecycle"] = JsonNode.Parse("""{"preStop": {"sleep": {"seconds": 3}}}""");
-        }
+        if (process == Procfile.Web) container["readinessProbe"] = WebProbes.NewProbe(path: null);
 
         // As PID 1, a process without a handler would ignore SIGTERM.
         var spec = new JsonObject { ["shareProcessNamespace"] = true, ["containers"] = new JsonArray(container) };
+        if (process == Procfile.Web) WebDrain.Set(spec, container, Settings.Of(process));
 
         // An app named "server" would give all others SERVER_PORT=tcp://…, which they may read as a setting.
         if (!HasLegacyDefaults) spec["enableServiceLinks"] = false;
@@ -95,6 +90,7 @@ internal sealed partial record AppVersion
             return;
         }
 
+        WebDrain.Update(template.ObjectOrNew("spec"), container, settings, old);
         WebProbes.Set(annotations, container, settings, old, CheckedHost);
         if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
         else annotations.Remove(DynamicPorts.Annotation);

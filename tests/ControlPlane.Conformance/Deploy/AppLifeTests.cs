@@ -45,7 +45,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         Write("package.json", """{"dependencies": {"greeting": "http://127.0.0.1:4873/greeting.tgz"}}""");
         Write("Procfile", "web: cd /app && MODE=web node app.js\nconsole: node");
         Write("Appfile.yaml", "{from: controlplane.internal/production/base, hosts: [shop.test], "
-            + "processes: {web: {replicas: 2, health: /}, console: {replicas: 0}}}");
+            + "processes: {web: {replicas: 2, health: /, drain: 3s}, console: {replicas: 0}}}");
         await RunAsync("image push base.tar -n production");
         await RunAsync("app config set -a shop COLOR=red");
         var clock = Stopwatch.StartNew();
@@ -131,7 +131,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         const string Worker = "clock: trap 'sleep 1; exit' TERM; sleep 1000 & wait";
         const string Check = "[ $HTTP_HOST = shop.test ] || exit";
         Directory.CreateDirectory(_pool.Scratch["shop/cgi-bin"]);
-        Write("Appfile.yaml", "from: ../base.tar");
+        Write("Appfile.yaml", "{from: ../base.tar, processes: {web: {drain: 3s}}}");
         await DeployAsync($"{Serve}\n{Worker}", $"{Check}; respond 200 one", 0, " --host shop.test");
 
         using var done = new CancellationTokenSource();

@@ -15,6 +15,8 @@ internal sealed class AppCommand(Terminal terminal)
 {
     private delegate Task Handler(AppSession app, ParseResult parsed, CancellationToken stop);
 
+    private AppRuleCommands Rules => new((command, handle, waits) => Define(command, handle.Invoke, waits));
+
     public static Command Create(Terminal terminal) => new AppCommand(terminal).Build();
 
     private CommandWithExamples Build() => new("app", "Operate deployed apps.", """
@@ -34,6 +36,11 @@ internal sealed class AppCommand(Terminal terminal)
             Domains("add", "Add hosts, and release.", AppDomains.AddAsync),
             Domains("remove", "Remove hosts, and release.", AppDomains.RemoveAsync),
         },
+        Report("rules", "Show the password, allowlist, redirect and maintenance settings.", AppAccessRules.ShowAsync),
+        Rules.Password(),
+        Rules.Allowlist(),
+        Rules.Redirect(),
+        Rules.Maintenance(),
         Scale(),
         Restart(),
         Logs(),
