@@ -70,9 +70,12 @@ internal static class BackendTrust
         if (anchors is null)
         {
             if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors)) return null;
+            // OpenSSL takes a leaf with the subject of its unknown CA for self-signed, and blames its signature.
             const X509ChainStatusFlags NoRoot = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
-            return chain.ChainStatus.Where(status => (status.Status & ~NoRoot) != 0)
-                .Select(status => status.StatusInformation.Trim()).FirstOrDefault(ChainVerifier.UnknownAuthority);
+            var hasRoot = chain.ChainStatus.All(status => (status.Status & NoRoot) == 0);
+            if (hasRoot && chain.ChainStatus is [var first, ..]) return first.StatusInformation.Trim();
+            return "certificate signed by unknown authority: caBundle is empty, so only the system's CAs are trusted; "
+                + "put the certificate's CA in caBundle";
         }
 
         // The handshake adds the certificates that the peer sent to the extra store.

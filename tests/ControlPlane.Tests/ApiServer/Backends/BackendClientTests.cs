@@ -69,6 +69,7 @@ public sealed class BackendClientTests : IAsyncLifetime
         _backend.Routes["/"] = http => http.Response.WriteAsync("{}");
         Assert.Equal("{}", await PostAsync(FakeBackend.CaBundle));
         Assert.Contains("unknown authority", await ErrorAsync(PostAsync(FakeBackend.UnrelatedBundle)));
+        Assert.Contains("caBundle is empty", await ErrorAsync(PostAsync("")));
     }
 
     [Fact]
