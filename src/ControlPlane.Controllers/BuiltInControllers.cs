@@ -37,7 +37,7 @@ internal static class BuiltInControllers
             .. ForServiceAccounts(context, options),
             .. options.SignCertificate is { } sign
                 ? [new SigningController(context, sign)] : Array.Empty<IController>(),
-            new NamespaceDeletion(context, "namespace-controller", kinds),
+            new NamespaceDeletion(context, "namespace-controller", kinds, options.NamespaceDeletionDelay),
             custom,
             heartbeats,
             .. options.Nodes.Pings is { } pings

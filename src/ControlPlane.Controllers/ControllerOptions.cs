@@ -16,6 +16,12 @@ public sealed record ControllerOptions
     /// <summary>The interval between sweeps for expired events and leases.</summary>
     public TimeSpan ExpirySweepPeriod { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>
+    /// The wait before a deleted namespace is emptied. Meanwhile, <c>kubectl delete -f</c> still finds the objects that
+    /// a file lists after their Namespace.
+    /// </summary>
+    public TimeSpan NamespaceDeletionDelay { get; init; } = TimeSpan.FromSeconds(5);
+
     /// <summary>The interval between pod garbage collection sweeps.</summary>
     public TimeSpan PodGarbageSweepPeriod { get; init; } = TimeSpan.FromSeconds(20);
 

@@ -28,7 +28,8 @@ internal sealed class NamespaceDeletion : KeyedController<string>
     private readonly ImmutableArray<ResourceDescriptor> _kinds;
     private readonly PlanExecutor _executor;
 
-    public NamespaceDeletion(ControllerContext context, string name, IEnumerable<ResourceDescriptor> resources)
+    public NamespaceDeletion(
+        ControllerContext context, string name, IEnumerable<ResourceDescriptor> resources, TimeSpan delay)
         : base(context, name, workers: 2)
     {
         _kinds = [.. resources.Where(resource =>
@@ -37,7 +38,7 @@ internal sealed class NamespaceDeletion : KeyedController<string>
         _namespaces = context.Informers.For(Namespace.Resource);
         _namespaces.OnChange(change =>
         {
-            if (change.New?.As<Namespace>().IsTerminating == true) Queue.Add(change.Name.Name);
+            if (change.New?.As<Namespace>().IsTerminating == true) Queue.AddAfter(change.Name.Name, delay);
         });
     }
 

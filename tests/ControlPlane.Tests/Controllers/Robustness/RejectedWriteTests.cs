@@ -37,6 +37,7 @@ public sealed class RejectedWriteTests : IAsyncDisposable
 
     private static readonly ControllerOptions Options = new()
     {
+        NamespaceDeletionDelay = TimeSpan.Zero,
         CaCertificate = () => "PEM",
         IssueSecretToken = (_, _, _) => Task.FromResult("token"),
         SignCertificate = (_, _, _) => Certificate.Value,

@@ -96,7 +96,10 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         await _api.Until(() => _api.Find<ConfigMap>("team", "kube-root-ca.crt") is { } map && map.Data!["ca.crt"] == "PEM" ? map : null, "the CA");
 
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"held","namespace":"team","finalizers":["example.com/wait"]}}"""));
+        var deletedAt = TimeProvider.System.GetTimestamp();
         _api.Delete(new(Namespace.Resource, null, "team"), new());
+        await _api.Until(() => _api.Find<ServiceAccount>("team", "default") is null ? _api : null, "it is emptied");
+        Assert.InRange(TimeProvider.System.GetElapsedTime(deletedAt).TotalSeconds, 4.9, double.MaxValue);
         var waiting = await _api.Until(() => _api.Find<Namespace>(null, "team") is { } team && team.Status.Conditions.IsTrue("NamespaceFinalizersRemaining") ? team : null, "the namespace waits and says why");
         Assert.Equal("Some content in the namespace has finalizers remaining: example.com/wait in 1 resource instances", waiting.Status.Conditions.Find("NamespaceFinalizersRemaining")!.Message);
         Assert.Equal("Some resources are remaining: configmaps has 1 resource instances", waiting.Status.Conditions.Find("NamespaceContentRemaining")!.Message);
@@ -202,9 +205,12 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         return new(Job.Resource, "ns", "j");
     }
 
-    private void Start(ControllerOptions? options = null, params Func<ControllerContext, IController>[] others) =>
+    private void Start(ControllerOptions? options = null, params Func<ControllerContext, IController>[] others)
+    {
+        options ??= new() { NamespaceDeletionDelay = TimeSpan.Zero };
         _running = new ControllerRuntime(_api, options, logger: new LineLogger(_log.Enqueue), others: [.. others])
             .RunAsync(_leadership.Token);
+    }
 
     // A minimal kubelet that marks every new pod as succeeded.
     private async Task RunPodsAsync()
