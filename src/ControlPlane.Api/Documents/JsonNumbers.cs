@@ -21,6 +21,19 @@ public static class JsonNumbers
     /// <summary>Creates a node that can be read as any integer type that is large enough.</summary>
     public static JsonValue Create(long number) => JsonValue.Create(Element(number))!;
 
+    /// <summary>Creates a finite number with the digits that Go prints. An integer can be read as one.</summary>
+    internal static JsonValue FromDouble(double number)
+    {
+        var digits = number.ToString("R", CultureInfo.InvariantCulture);
+        if (double.IsInteger(number) && Math.Abs(number) < 1e21)
+        {
+            var exact = decimal.Parse(digits, NumberStyles.Float, CultureInfo.InvariantCulture);
+            digits = exact.ToString("0", CultureInfo.InvariantCulture);
+        }
+
+        return JsonValue.Create(JsonElement.Parse(digits))!;
+    }
+
     /// <summary>Reads an integer in any representation. Returns false for anything else, including fractions.</summary>
     public static bool TryRead(JsonNode? node, out long number)
     {

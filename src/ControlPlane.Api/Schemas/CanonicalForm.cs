@@ -67,7 +67,7 @@ public static class CanonicalForm
         }
     }
 
-    private static bool IsOmitted(JsonNode node, SchemaField field) => field.IsOmittedWhenEmpty && node switch
+    internal static bool IsOmitted(JsonNode node, SchemaField field) => field.IsOmittedWhenEmpty && node switch
     {
         JsonArray items => items.Count == 0,
         JsonObject members => members.Count == 0,

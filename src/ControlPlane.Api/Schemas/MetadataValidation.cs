@@ -23,8 +23,7 @@ public static class MetadataValidation
     public static string? NameProblem(ResourceDescriptor resource, string name) =>
         (resource.Group, resource.Plural) switch
         {
-            ("", "namespaces") or ("apps", "statefulsets") => ObjectNames.Dns1123LabelProblem(name),
-            ("", "services") => ObjectNames.Dns1035LabelProblem(name),
+            ("", "namespaces" or "services") or ("apps", "statefulsets") => ObjectNames.Dns1123LabelProblem(name),
             ("storage.k8s.io", "csidrivers") => ObjectNames.DriverNameProblem(name),
             ("rbac.authorization.k8s.io", _) or ("" or "events.k8s.io", "events") or ("policy", "poddisruptionbudgets")
                 or ("certificates.k8s.io", _)

@@ -12,6 +12,7 @@ namespace ControlPlane.Api.Wire;
 internal sealed class ProtobufCatalog
 {
     private const string MetaPackage = "k8s.io.apimachinery.pkg.apis.meta.v1.";
+    private const string DefinitionPackage = "k8s.io.apiextensions-apiserver.";
 
     private readonly FactTable _messages = new(EmbeddedFacts.Read("protobuf.json"));
     private readonly Dictionary<string, Slot> _slots;
@@ -55,7 +56,8 @@ internal sealed class ProtobufCatalog
 
     private ProtobufMessage Compile(string name)
     {
-        var form = name[(name.LastIndexOf('.') + 1)..] switch
+        var shortName = name[(name.LastIndexOf('.') + 1)..];
+        var form = shortName switch
         {
             "Quantity" => ProtobufForm.Quantity,
             "Time" => ProtobufForm.Time,
@@ -63,6 +65,8 @@ internal sealed class ProtobufCatalog
             "IntOrString" => ProtobufForm.IntOrString,
             "FieldsV1" or "RawExtension" or "JSON" => ProtobufForm.Json,
             "ExtraValue" or "Verbs" => ProtobufForm.Strings,
+            "JSONSchemaPropsOrArray" or "JSONSchemaPropsOrStringArray" => ProtobufForm.SchemaOrList,
+            "JSONSchemaPropsOrBool" => ProtobufForm.SchemaOrBool,
             _ => ProtobufForm.Fields,
         };
         using var rows = JsonDocument.Parse(_messages.JsonOf(name));
@@ -70,7 +74,12 @@ internal sealed class ProtobufCatalog
         var schema = form == ProtobufForm.Fields && SchemaCatalog.BuiltIn.Contains(schemaName)
             ? SchemaCatalog.BuiltIn.Get(schemaName)
             : null;
-        return new(name, form, [.. rows.RootElement.EnumerateObject().Select(row => Field(name, row, schema))]);
+        return new(name, form, [.. rows.RootElement.EnumerateObject().Select(row => Field(name, row, schema))])
+        {
+            // An update sends a CRD's whole schema, and one that lacks a keyword could prune users' data.
+            IsStrict = name.StartsWith(DefinitionPackage, StringComparison.Ordinal)
+                && shortName is not ("CustomResourceDefinitionStatus" or "CustomResourceDefinitionCondition"),
+        };
     }
 
     private ProtobufField Field(string message, JsonProperty row, SchemaNode? schema)

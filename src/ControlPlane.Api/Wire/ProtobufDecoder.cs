@@ -11,9 +11,9 @@ namespace ControlPlane.Api.Wire;
 /// Decodes Kubernetes protobuf into a JSON document. Use one instance per body. Depth and value count are limited,
 /// because two bytes of input can produce a whole object.
 /// </summary>
+/// <remarks>Both limits apply to the resulting JSON, so that the two encodings accept the same objects.</remarks>
 internal sealed class ProtobufDecoder
 {
-
     private int _valueCount;
 
     public JsonObject DecodeEnvelope(ReadOnlySpan<byte> body)
@@ -93,30 +93,41 @@ internal sealed class ProtobufDecoder
         return (apiVersion, kind);
     }
 
+    /// <param name="depth">The nesting level of <paramref name="target"/>. The document has level 1.</param>
     private void ReadFields(ReadOnlySpan<byte> bytes, ProtobufMessage message, JsonObject target, int depth)
     {
-        if (depth > DocumentReader.DepthMax)
-        {
-            throw ApiErrors.BadRequest(
-                $"the body is not valid Kubernetes protobuf: nested more than {DocumentReader.DepthMax} levels deep");
-        }
+        RequireDepth(depth);
         var reader = new ProtobufReader(bytes, message.Name);
         while (!reader.IsAtEnd)
         {
             var number = reader.ReadTag(out var wireType);
-            if (!message.ByNumber.TryGetValue(number, out var field))
+            if (message.ByNumber.TryGetValue(number, out var field))
+            {
+                ReadField(ref reader, wireType, field, target, depth);
+            }
+            else if (!message.IsStrict)
             {
                 // Skip fields from newer clients, just as unknown JSON fields are pruned.
                 reader.Skip(wireType);
-                continue;
             }
-
-            if (++_valueCount > DocumentReader.ValueCountMax)
+            else if (!reader.SkipZero(wireType))
             {
-                throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
+                reader.Fail($"has field number {number}, which Kubernetes 1.34 lacks; leave that field unset");
             }
-            ReadField(ref reader, wireType, field, target, depth);
         }
+    }
+
+    private static void RequireDepth(int depth)
+    {
+        if (depth <= DocumentReader.DepthMax) return;
+        throw ApiErrors.BadRequest(
+            $"the body is not valid Kubernetes protobuf: nested more than {DocumentReader.DepthMax} levels deep");
+    }
+
+    private void CountValue()
+    {
+        if (++_valueCount <= DocumentReader.ValueCountMax) return;
+        throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
     }
 
     private void ReadField(ref ProtobufReader reader, int wireType, ProtobufField field, JsonObject target, int depth)
@@ -124,33 +135,59 @@ internal sealed class ProtobufDecoder
         if (field.Kind == ProtobufKind.Map)
         {
             if (wireType != 2) reader.Fail($"has field {field.Name} in the wrong wire type");
+            RequireDepth(depth + 1);
+            CountValue();
             ReadEntry(reader.ReadBytes(), field, Inner(target, field.Name), depth);
         }
         else if (field.IsInline)
         {
             if (wireType != 2) reader.Fail($"has field {field.Name} in the wrong wire type");
-            ReadFields(reader.ReadBytes(), field.Message, target, depth + 1);
+            ReadFields(reader.ReadBytes(), field.Message, target, depth);
         }
         else if (field.IsRepeated)
         {
-            if (target[field.Name] is not JsonArray items) target[field.Name] = items = [];
-            ReadElements(ref reader, wireType, field, items, depth);
+            RequireDepth(depth + 1);
+            ReadElements(ref reader, wireType, field, InnerList(target, field.Name), depth + 1);
         }
         else if (field is { Kind: ProtobufKind.Message, Message.Form: ProtobufForm.Fields } && wireType == 2)
         {
             // Repeated occurrences of a message field are merged.
             ReadFields(reader.ReadBytes(), field.Message, Inner(target, field.Name), depth + 1);
         }
-        else if (ReadValue(ref reader, wireType, field, depth) is { } value)
+        else
         {
-            target[field.Name] = value;
+            ReadSingle(ref reader, wireType, field, target, depth);
         }
     }
 
-    private static JsonObject Inner(JsonObject target, string name)
+    private void ReadSingle(ref ProtobufReader reader, int wireType, ProtobufField field, JsonObject target, int depth)
     {
-        if (target[name] is not JsonObject inner) target[name] = inner = [];
+        var isMessage = field.Kind == ProtobufKind.Message;
+        if (isMessage && field.Message.IsStrict && target.ContainsKey(field.Name))
+        {
+            reader.Fail($"has field {field.Name} twice; send it once");
+        }
+
+        var value = ReadValue(ref reader, wireType, field, depth);
+        // Go sends a dozen unset scalars with each node of a schema. They take no memory, so they do not count.
+        if (value is not null || isMessage) CountValue();
+        if (value is not null) target[field.Name] = value;
+    }
+
+    private JsonObject Inner(JsonObject target, string name)
+    {
+        if (target[name] is JsonObject inner) return inner;
+        CountValue();
+        target[name] = inner = [];
         return inner;
+    }
+
+    private JsonArray InnerList(JsonObject target, string name)
+    {
+        if (target[name] is JsonArray items) return items;
+        CountValue();
+        target[name] = items = [];
+        return items;
     }
 
     private void ReadElements(ref ProtobufReader reader, int wireType, ProtobufField field, JsonArray items, int depth)
@@ -158,6 +195,7 @@ internal sealed class ProtobufDecoder
         var isNumber = field.Kind is ProtobufKind.Int32 or ProtobufKind.Int64 or ProtobufKind.Bool;
         if (!isNumber || wireType != 2)
         {
+            CountValue();
             items.Add(ReadValue(ref reader, wireType, field, depth));
             return;
         }
@@ -166,10 +204,7 @@ internal sealed class ProtobufDecoder
         var packed = new ProtobufReader(reader.ReadBytes(), field.Name);
         while (!packed.IsAtEnd)
         {
-            if (++_valueCount > DocumentReader.ValueCountMax)
-            {
-                throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
-            }
+            CountValue();
             items.Add(ReadValue(ref packed, 0, field, depth));
         }
     }
@@ -214,7 +249,7 @@ internal sealed class ProtobufDecoder
             case ProtobufKind.Double:
                 var number = reader.ReadDouble();
                 if (!double.IsFinite(number)) reader.Fail($"has field {field.Name} that is not a number");
-                return JsonValue.Create(number);
+                return JsonNumbers.FromDouble(number);
             case ProtobufKind.String:
                 var text = reader.ReadString();
                 return text.Length == 0 && !field.KeepsZero ? null : JsonValue.Create(text);
@@ -236,6 +271,11 @@ internal sealed class ProtobufDecoder
         }
 
         if (message.Form == ProtobufForm.Json) return ReadJson(bytes, depth);
+        if (message.Form is ProtobufForm.SchemaOrList or ProtobufForm.SchemaOrBool)
+        {
+            return ReadUnion(bytes, message, depth);
+        }
+
         var parts = new JsonObject();
         ReadFields(bytes, message, parts, depth);
         switch (message.Form)
@@ -251,6 +291,22 @@ internal sealed class ProtobufDecoder
             default:
                 return ReadTime(parts, message.Form == ProtobufForm.MicroTime);
         }
+    }
+
+    // JSON has the chosen member in place of the union, which therefore adds neither a level nor a value.
+    private JsonNode? ReadUnion(ReadOnlySpan<byte> bytes, ProtobufMessage message, int depth)
+    {
+        var members = new JsonObject();
+        ReadFields(bytes, message, members, depth - 1);
+        _valueCount -= members.Count;
+        var first = members[message.ByNumber[1].Name];
+        var second = members[message.ByNumber[2].Name];
+        // Detaches them.
+        members.Clear();
+        if (message.Form == ProtobufForm.SchemaOrBool) return second ?? first ?? JsonValue.Create(false);
+        if (first is null || second is null) return first ?? second;
+        throw ApiErrors.BadRequest(
+            $"the body is not valid Kubernetes protobuf: {message.Name} has a schema and a list; send one of them");
     }
 
     private static JsonValue? ReadTime(JsonObject parts, bool isMicro)
@@ -282,7 +338,13 @@ internal sealed class ProtobufDecoder
         }
 
         if (raw.IsEmpty) return null;
-        if (!raw.StartsWith(ProtobufTranscoder.Magic)) return DocumentReader.ParseAny(raw);
+        if (!raw.StartsWith(ProtobufTranscoder.Magic))
+        {
+            var embedded = DocumentReader.ParseAny(raw);
+            CountContent(embedded, depth);
+            return embedded;
+        }
+
         var (apiVersion, kind, inner) = ReadEnvelope(raw[ProtobufTranscoder.Magic.Length..]);
         if (ProtobufCatalog.BuiltIn.Find(GroupVersionKind.From(apiVersion, kind))
             is not { Form: ProtobufForm.Fields } message)
@@ -290,8 +352,20 @@ internal sealed class ProtobufDecoder
             throw ApiErrors.BadRequest($"no kind \"{kind}\" is registered for version \"{apiVersion}\" in protobuf");
         }
         var document = new JsonObject { ["apiVersion"] = apiVersion, ["kind"] = kind };
-        ReadFields(inner, message, document, depth + 1);
+        ReadFields(inner, message, document, depth);
         return document;
+    }
+
+    private void CountContent(JsonNode? node, int depth)
+    {
+        if (node is null or JsonValue) return;
+        RequireDepth(depth);
+        var children = node is JsonObject members ? members.Select(member => member.Value) : node.AsArray();
+        foreach (var child in children)
+        {
+            CountValue();
+            CountContent(child, depth + 1);
+        }
     }
 
     private static JsonNode? ZeroOf(ProtobufField field) => field.Kind switch

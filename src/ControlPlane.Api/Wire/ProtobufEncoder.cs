@@ -72,6 +72,13 @@ internal sealed class ProtobufEncoder
     {
         for (var i = items.Count - 1; i >= 0; i--)
         {
+            // An enum can list null, which is an embedded document without bytes.
+            if (items[i] is null && field is { Kind: ProtobufKind.Message, Message.Form: ProtobufForm.Json })
+            {
+                WriteLength(field.Number, Written);
+                continue;
+            }
+
             if (items[i] is not { } item || !TryWriteValue(item, field)) return false;
         }
 
@@ -147,6 +154,16 @@ internal sealed class ProtobufEncoder
             case ProtobufForm.Json:
                 Write(StoredForm.Encode(writer => node.WriteTo(writer)));
                 WriteLength(1, end);
+                break;
+            case ProtobufForm.SchemaOrList when node is JsonArray list:
+                if (!TryWriteItems(list, field.Message.ByNumber[2])) return false;
+                break;
+            case ProtobufForm.SchemaOrBool when node is JsonObject:
+                if (!TryWriteValue(node, field.Message.ByNumber[2])) return false;
+                WriteNumber(1, 1);
+                break;
+            case ProtobufForm.SchemaOrList or ProtobufForm.SchemaOrBool:
+                if (!TryWriteValue(node, field.Message.ByNumber[1])) return false;
                 break;
             case ProtobufForm.Strings when node is JsonArray items:
                 for (var i = items.Count - 1; i >= 0; i--)

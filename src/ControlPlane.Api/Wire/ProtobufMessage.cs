@@ -26,6 +26,12 @@ internal enum ProtobufForm
 
     /// <summary>The list of strings in field 1.</summary>
     Strings,
+
+    /// <summary>A schema (1) or a list (2), as in a CRD's <c>items</c>.</summary>
+    SchemaOrList,
+
+    /// <summary>A boolean (1), unless there is a schema (2), as in <c>additionalProperties</c>.</summary>
+    SchemaOrBool,
 }
 
 internal enum ProtobufKind
@@ -46,6 +52,9 @@ internal sealed class ProtobufMessage(string name, ProtobufForm form, ImmutableA
     public string Name => name;
 
     public ProtobufForm Form => form;
+
+    /// <summary>Whether an unknown field that has a value is an error, instead of being skipped.</summary>
+    public bool IsStrict { get; init; }
 
     public FrozenDictionary<int, ProtobufField> ByNumber { get; } = fields.ToFrozenDictionary(field => field.Number);
 

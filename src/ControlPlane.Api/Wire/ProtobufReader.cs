@@ -76,6 +76,14 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
         return value;
     }
 
+    /// <summary>Skips a value, and returns whether it was zero or empty, which is how Go sends an unset one.</summary>
+    public bool SkipZero(int wireType)
+    {
+        var start = _rest;
+        Skip(wireType);
+        return !start[..^_rest.Length].ContainsAnyExcept((byte)0);
+    }
+
     public void Skip(int wireType)
     {
         switch (wireType)

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Wire;
 
@@ -38,7 +39,7 @@ public static class ProtobufTranscoder
         var kind = GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind"));
         if (ProtobufCatalog.BuiltIn.Find(kind) is not { } message) return null;
         var encoder = new ProtobufEncoder();
-        return encoder.TryEncodeEnvelope(document, message, kind) ? encoder.ToArray() : null;
+        return encoder.TryEncodeEnvelope(Encodable(document), message, kind) ? encoder.ToArray() : null;
     }
 
     /// <summary>
@@ -53,7 +54,7 @@ public static class ProtobufTranscoder
         }
 
         var encoder = new ProtobufEncoder();
-        return encoder.TryEncodeFields(document, message) ? encoder.ToArray() : null;
+        return encoder.TryEncodeFields(Encodable(document), message) ? encoder.ToArray() : null;
     }
 
     /// <summary>
@@ -75,4 +76,8 @@ public static class ProtobufTranscoder
 
     /// <summary>The trailer of every envelope: an empty content encoding and content type.</summary>
     public static ReadOnlySpan<byte> ListEnd => [0x1a, 0x00, 0x22, 0x00];
+
+    // One CRD with a mistyped keyword must not break the list of all.
+    private static JsonObject Encodable(JsonObject document) =>
+        document.Text("kind") == "CustomResourceDefinition" ? SchemaKeywords.WithoutMistyped(document) : document;
 }

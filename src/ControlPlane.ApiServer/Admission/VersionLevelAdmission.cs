@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
@@ -18,8 +19,12 @@ internal sealed class VersionLevelAdmission(
     private static readonly TimeSpan FloorTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    public override bool Handles(in AdmissionTarget target) => target.Resource.Group == "controlplane.dev"
-        && (target.CreatesObject || target.Operation == AdmissionOperation.Update);
+    public override bool Handles(in AdmissionTarget target)
+    {
+        if (!target.CreatesObject && target.Operation != AdmissionOperation.Update) return false;
+        if (target.Resource.Group == "controlplane.dev") return true;
+        return target.Subresource is null && NewerInputs.MayBeIn(target.Resource);
+    }
 
     public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) =>
         versions.Floor < VersionLevel.Current;

@@ -58,7 +58,8 @@ internal sealed class AutoscalerSync
         var spec = _autoscaler.Spec;
         var current = target.Replicas;
         _status = _status with { CurrentReplicas = current, CurrentMetrics = null };
-        var minReplicas = spec.MinReplicas ?? 1;
+        // A target without replicas counts as paused, and would never come back.
+        var minReplicas = Math.Max(1, spec.MinReplicas ?? 1);
         if (current == 0)
         {
             SetCondition("ScalingActive", false, "ScalingDisabled",

@@ -90,6 +90,17 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         (await SendAsync(_ports[0], HttpMethod.Get, real, null, ""),
             await SendAsync(_ports[1], HttpMethod.Get, ours, null, ""));
 
+    /// <summary>Sends a request to one server, and returns once the response's headers have arrived.</summary>
+    /// <param name="type">The media type of the body, and the only one that is accepted.</param>
+    public async Task<HttpResponseMessage> SendRawAsync(
+        bool isReal, HttpMethod method, string path, string type, byte[]? body = null)
+    {
+        using var request = new HttpRequestMessage(method, $"https://127.0.0.1:{_ports[isReal ? 0 : 1]}{path}");
+        request.Headers.Add("Accept", type);
+        if (body is not null) request.Content = new ByteArrayContent(body) { Headers = { ContentType = new(type) } };
+        return await _client!.HttpClient.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+    }
+
     /// <summary>Asks both servers whom a bearer token authenticates.</summary>
     public async Task<(Response Real, Response Ours)> ReviewSelfAsync(string token)
     {

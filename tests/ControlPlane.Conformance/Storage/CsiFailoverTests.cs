@@ -22,9 +22,16 @@ public sealed class CsiFailoverTests
         await using var sidecars = await TestDriver.StartControllerAsync(api, pool.KubeConfig, directory);
         await Task.WhenAll(Enumerable.Range(1, 3).Select(number => TestDriver.StartNodeAsync(api, $"{Space}/pods",
             "host", $"machine-{number}", pool.Scratch[$"machine-{number}/kubelet"], directory)));
+        await api.PatchAsync(
+            $"{TestDriver.StorageApi}/csidrivers/disk.test", "spec: {serviceAccountTokenInSecrets: true}");
         await api.CreateAsync("/apis/apps/v1/namespaces/default/statefulsets", manifest);
         var old = await UntilReadyAsync(except: "");
         Assert.Equal("", await QueryAsync(old, "create table t (n int)"));
+
+        // Field 7 has the secrets, and field 8 the volume context.
+        var publish = File.ReadLines($"{directory}/{old}.calls").First(call => call.StartsWith("NodePublishVolume"));
+        Assert.Matches(@"7=\{1=\S*serviceAccount\.tokens", publish);
+        Assert.DoesNotMatch(@"8=\{1=\S*serviceAccount\.tokens", publish);
 
         // A new agent must know the mounts that it did not make.
         await pool.OnAsync(old, "kill -9 $(cat agent.pid)");

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Api.Errors;
@@ -29,6 +30,7 @@ internal sealed record FuzzTarget(
         "tar" => Tar(),
         "dns" => Dns(),
         "protobuf" => Protobuf(),
+        "crd" => Definition(),
         "cel" => Cel(),
         "spdy" => Spdy(),
         _ => Yaml(),
@@ -109,6 +111,20 @@ internal sealed record FuzzTarget(
             .Select(document => ProtobufTranscoder.TryEncode(document.Root.AsObject())).OfType<byte[]>();
         return new([.. samples], [], input => ProtobufTranscoder.Decode(input).ToJsonString().Length > 0,
             error => error is ApiException { Status.Code: < 500 });
+    }
+
+    // What is decoded must also be readable as JSON, and be served in protobuf again.
+    private static FuzzTarget Definition()
+    {
+        var samples = Enumerable.Range(0, 6).Select(seed => RandomDefinitions.Create(seed, depth: 1))
+            .Append(RandomDefinitions.Around("refs", RandomDefinitions.UnsupportedKeywords()))
+            .Select(definition => ProtobufTranscoder.TryEncode(definition)!);
+        return new([.. samples], [], input =>
+        {
+            var decoded = ProtobufTranscoder.Decode(input);
+            Assert.NotNull(ProtobufTranscoder.TryEncode(JsonNode.Parse(decoded.ToJsonString())!.AsObject()));
+            return true;
+        }, error => error is ApiException { Status.Code: < 500 });
     }
 
     private static FuzzTarget Cel()

@@ -278,11 +278,6 @@ internal sealed class CsiMounter(
             context[Prefix + "ephemeral"] = request.Persistent is null ? "true" : "false";
         }
 
-        if (settings.Count("tokenRequests") > 0 && !request.IsBlock)
-        {
-            context[Prefix + "serviceAccount.tokens"] = await TokensAsync(pod, settings!, cancellationToken);
-        }
-
         var publish = new CsiPublish
         {
             VolumeId = Record.Handle,
@@ -294,6 +289,13 @@ internal sealed class CsiMounter(
             Secrets = { await api.SecretAsync(pod, request.Csi.NodePublishSecretRef, cancellationToken) },
             VolumeContext = { context },
         };
+        if (settings.Count("tokenRequests") > 0 && !request.IsBlock)
+        {
+            // Drivers log the volume context, and redact secrets.
+            var map = settings.Flag("serviceAccountTokenInSecrets") == true ? publish.Secrets : publish.VolumeContext;
+            map[Prefix + "serviceAccount.tokens"] = await TokensAsync(pod, settings!, cancellationToken);
+        }
+
         await Driver.CallAsync(
             "NodePublishVolume", (node, call) => node.NodePublishVolumeAsync(publish, call), cancellationToken);
     }

@@ -48,6 +48,10 @@ internal sealed class CsiDriverRules() : StoredKindRules(warning: null)
         spec.Between("nodeAllocatableUpdatePeriodSeconds", 10, long.MaxValue);
         spec.UniqueBy("tokenRequests", "audience");
         foreach (var request in spec.Items("tokenRequests")) request.Between("expirationSeconds", 600, 1L << 32);
+        if (spec.IsTrue("serviceAccountTokenInSecrets") && spec.Count("tokenRequests") == 0)
+        {
+            spec.Invalid("serviceAccountTokenInSecrets", "needs tokenRequests; add one, or remove this field");
+        }
     }
 
     protected override void CheckUpdate(ObjectCheck updated, JsonObject existing) =>

@@ -29,6 +29,18 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         spec.Default("conversion", new JsonObject { ["strategy"] = "None" });
         WebhookClientValidation.Default(spec.Object("conversion", "webhook", "clientConfig"));
         if (spec.Flag("preserveUnknownFields") == false) spec.Remove("preserveUnknownFields");
+        // Go's type for this subresource has no fields.
+        foreach (var version in spec.Items("versions")) version.Object("subresources", "status")?.Clear();
+        SchemaKeywords.Normalize(document);
+    }
+
+    public override void Warn(JsonObject document, ICollection<string> warnings)
+    {
+        base.Warn(document, warnings);
+        foreach (var path in SchemaKeywords.FindMistyped(document))
+        {
+            warnings.Add($"{path}: has the wrong type, so Go clients drop or reject it; correct or remove it");
+        }
     }
 
     // No type rule applies inside a definition, and its schemas can be large.

@@ -20,7 +20,12 @@ internal static class AutoscalerValidation
 
         var min = spec.Number("minReplicas") ?? 1;
         var max = spec.Number("maxReplicas") ?? 0;
-        if (min < 1) spec.Invalid("minReplicas", "must be greater than or equal to 1");
+        var worksWithoutPods = spec.Items("metrics").Any(metric => metric.Text("type") is "Object" or "External");
+        if (min < (worksWithoutPods ? 0 : 1))
+        {
+            spec.Invalid("minReplicas", "must be greater than or equal to 1, or 0 with an Object or External metric");
+        }
+
         if (max < 1) spec.Invalid("maxReplicas", max, "must be greater than 0");
         else if (max < min) spec.Invalid("maxReplicas", "must be greater than or equal to `minReplicas`");
         foreach (var metric in spec.Items("metrics")) Metric(metric);

@@ -14,6 +14,9 @@ internal static class AutoscalerWarnings
     [
         NoEffect("autoscaling.v2.HorizontalPodAutoscalerSpec", "scaleTargetRef", "this kind has no scale subresource",
             spec => !MayBeScalable(spec.ChildOrEmpty("scaleTargetRef"))),
+        About("autoscaling.v2.HorizontalPodAutoscalerSpec", "minReplicas",
+            "0 is treated as 1: the target is scaled neither to nor from zero",
+            spec => spec.Number("minReplicas") == 0),
         NoEffect("autoscaling.v2.HPAScalingRules", "tolerance", "the tolerance is always 10%",
             rules => rules.Amount("tolerance")?.MilliValue != 100),
         About("autoscaling.v2.ResourceMetricSource", "name", NotMeasured, IsOtherResource),

@@ -41,7 +41,7 @@ internal static class IngressBackends
             return;
         }
 
-        service.RequireSyntax("name", ObjectNames.Dns1035LabelProblem);
+        service.RequireSyntax("name", ObjectNames.Dns1123LabelProblem);
         var port = service.ChildOrEmpty("port");
         var hasName = port.Text("name").Length > 0;
         if (hasName) port.Syntax("name", ValueSyntax.PortName);

@@ -11,6 +11,7 @@ using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 using ControlPlane.Api.Views;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
@@ -19,6 +20,16 @@ public sealed class KindTableTests
 {
     private static readonly KindRow Toy =
         new("v1/componentstatuses", typeof(ToyKind), new ToyRules());
+
+    [Fact]
+    public void The_manual_lists_each_kind_that_lacks_a_verb()
+    {
+        string[] verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
+        var exceptions = Repository.Read("docs/reference/compatibility.md").Split("These are the exceptions")[1];
+        var listed = exceptions.Split("\n## ")[0].Split([' ', ',']);
+        var lacking = KindTable.Served.All.Where(resource => verbs.Except(resource.Verbs).Any());
+        Assert.Empty(lacking.Select(resource => resource.Kind.Kind).Except(listed));
+    }
 
     [Fact]
     public void A_new_kind_needs_a_view_its_rules_and_a_row()

@@ -50,6 +50,8 @@ internal static class RandomDocuments
                 }
 
                 return items.Count == 0 ? null : items;
+            case SchemaType.FreeObject when schema.Name?.EndsWith("SubresourceStatus") == true:
+                return new JsonObject();
             case SchemaType.FreeObject:
                 return new JsonObject { ["f:spec"] = new JsonObject { [Word(random)] = new JsonObject() } };
             case SchemaType.String:

@@ -26,8 +26,8 @@ public sealed class SchemaValidationTests
     [InlineData("Node", """{"namespace":"a","name":"a"}""", "metadata.namespace: Forbidden: not allowed on this type")]
     [InlineData("Namespace", """{"name":"a.b"}""",
         "metadata.name: Invalid value: \"a.b\": a lowercase RFC 1123 label must consist of")]
-    [InlineData("Service", """{"namespace":"a","name":"1a"}""",
-        "metadata.name: Invalid value: \"1a\": a DNS-1035 label must consist of")]
+    [InlineData("Service", """{"namespace":"a","name":"1.a"}""",
+        "metadata.name: Invalid value: \"1.a\": a lowercase RFC 1123 label must consist of")]
     [InlineData("Pod", """{"namespace":"a","name":"a","labels":{"a b":"c"}}""",
         "metadata.labels: Invalid value: \"a b\": name part must consist of alphanumeric characters")]
     [InlineData("Pod", """{"namespace":"a","name":"a","labels":{"a":"c d"}}""",

@@ -18,11 +18,9 @@ public sealed class ProtobufTranscoderTests
         + "1a002200100018002005280030006a007200800100880100900100a201001a054e65766572320042004a0052005800600068008201008a01009a0100a80100c2010038ffffffffffffffffff01"
         + "1a082000280030003a001a002200";
 
-    // CustomResourceDefinitions are supported only as JSON and YAML. Their schemas have a special protobuf form that no
-    // known client sends or requires.
+    // The compatibility page lists the exception.
     public static TheoryData<string> ServedKinds =>
-        [.. KindTable.Served.All
-            .Where(resource => resource.Verbs.Contains("create") && resource.Plural != "customresourcedefinitions")
+        [.. KindTable.Served.All.Where(resource => resource.Group != "metrics.k8s.io")
             .Select(resource => resource.Kind.ToString())];
 
     [Fact]
@@ -192,15 +190,6 @@ public sealed class ProtobufTranscoderTests
         Assert.Equal(413, Assert.Throws<ApiException>(() => ProtobufTranscoder.Decode(podList)).Status.Code);
     }
 
-    private static byte[] Field(int number, ReadOnlySpan<byte> value)
-    {
-        var length = new List<byte>();
-        for (var rest = value.Length; ; rest >>= 7)
-        {
-            length.Add((byte)(rest < 0x80 ? rest : rest | 0x80));
-            if (rest < 0x80) break;
-        }
-
-        return [(byte)((number << 3) | 2), .. length, .. value];
-    }
+    internal static byte[] Field(int number, ReadOnlySpan<byte> value) =>
+        new ProtobufWriter().Bytes(number, value).Written.ToArray();
 }
