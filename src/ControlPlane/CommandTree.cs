@@ -157,6 +157,7 @@ internal static class CommandTree
             PlanCommand.Create(terminal),
             RecommendCommand.Create(terminal),
             SimulateCommand.Create(terminal),
+            UsageCommand.Create(terminal),
         ]),
         new("Maintain the servers",
         [

@@ -31,6 +31,7 @@ using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ReplicationControllers;
 using ControlPlane.Api.Kinds.ResourceQuotas;
@@ -113,6 +114,7 @@ public static class KindTable
         new("controlplane.dev/v1/imagetags", typeof(ImageTag), new ImageTagRules()),
         new("controlplane.dev/v1/offers", typeof(Offer), new OfferRules(), OfferResponse.Subresource),
         new("controlplane.dev/v1/queues", typeof(Queue), new QueueRules(), "status"),
+        new("controlplane.dev/v1/queueusages", typeof(QueueUsage), new QueueUsageRules()),
         new("controlplane.dev/v1/volumebackups", typeof(VolumeBackup), new VolumeCopyRules(), "status"),
         new("controlplane.dev/v1/volumemoves", typeof(VolumeMove), new VolumeCopyRules(), "status"),
         new("controlplane.dev/v1/volumerestores", typeof(VolumeRestore), new VolumeRestoreRules(), "status"),

@@ -1,4 +1,6 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Resources;
@@ -52,9 +54,10 @@ internal sealed class ReplicaManager(Plan plan, World world)
     {
         var wanted = spec.Replicas ?? 1;
         var missing = wanted - active.Count + CountToReplace(spec, active, wanted);
-        if (missing < 0)
+        var surplus = FindAbandoned(spec, active);
+        if (surplus.Count == 0 && missing < 0) surplus = [.. active.Order(new PodRank(active, world)).Take(-missing)];
+        if (surplus.Count > 0)
         {
-            var surplus = active.Order(new PodRank(active, world)).Take(-missing).ToList();
             foreach (var pod in surplus) plan.DeleteIndependently(pod);
             foreach (var pod in surplus) plan.RecordDeletion(owner, pod, $"Deleted pod: {pod.Metadata.Name}");
             var errors = surplus.Select(pod => world.RejectionOf(ChildDeletion.GroupOf(pod))).OfType<string>();
@@ -72,14 +75,39 @@ internal sealed class ReplicaManager(Plan plan, World world)
         missing = CreationLimits.Allow(missing, active.Count(pod => !pod.IsBound));
         // The names of terminating pods are still in use.
         var names = PodNames.For(owner.Metadata.Name, owner.Metadata.Uid, null);
-        foreach (var name in names.FreeIn(world, owner, world.OwnedBy<Pod>(owner)).Take(missing))
+        var moving = MovingOf(active).Except(active.Select(ReplicaMove.ReplacedBy)).ToList();
+        foreach (var (index, name) in names.FreeIn(world, owner, world.OwnedBy<Pod>(owner)).Take(missing).Index())
         {
-            plan.Create(Pod.Resource,
-                () => spec.Template.ToPodDocument(owner.Metadata.Namespace!, name, OwnerReference.To(owner)),
+            plan.Create(Pod.Resource, () => NewPod(name, moving.ElementAtOrDefault(index)),
                 Plan.EventOnCreate(owner, "Normal", "SuccessfulCreate", $"Created pod: {name}"));
         }
 
         return null;
+
+        JsonObject NewPod(string name, string? replacedUid)
+        {
+            var pod = spec.Template.ToPodDocument(owner.Metadata.Namespace!, name, OwnerReference.To(owner));
+            if (replacedUid is null) return pod;
+            pod.Metadata().ObjectOrNew("annotations")[ReplicaMove.ReplacesAnnotation] = replacedUid;
+            return pod;
+        }
+    }
+
+    // Returns the UIDs of the pods that the scheduler is moving.
+    private IEnumerable<string> MovingOf(List<Pod> active) =>
+        from pod in active
+        where ReplicaMove.ConditionOf(pod) is not null && PostponedEviction.TimeLeft(pod, world.Now) is not null
+        select pod.Metadata.Uid;
+
+    // A replacement may not preempt, so one that is pending after its move has ended must not stay as a replica.
+    private List<Pod> FindAbandoned(ReplicaSetSpec spec, List<Pod> active)
+    {
+        var pending = active.FindAll(pod => !pod.IsBound && ReplicaMove.ReplacedBy(pod) is not null);
+        if (pending.Count == 0) return pending;
+        // A template that was copied from a moved pod has the annotation too.
+        var copied = spec.Template.Metadata.Annotations?.GetValueOrDefault(ReplicaMove.ReplacesAnnotation);
+        var valid = MovingOf(active).Append(copied).ToHashSet();
+        return pending.FindAll(pod => !valid.Contains(ReplicaMove.ReplacedBy(pod)));
     }
 
     // A pod with spec.nodeName cannot wait for capacity: its node fails it at once. Replacing it without a delay would

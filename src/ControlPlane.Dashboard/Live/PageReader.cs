@@ -1,6 +1,8 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Dashboard.Usage;
@@ -46,14 +48,11 @@ internal sealed class PageReader(
         {
             { Tab: "Cluster", At: null } when user.IsAdministrator =>
                 view with { Facts = await sources.Server.ReadFactsAsync(cancellationToken) },
-            { Tab: "Queues" } when MayList(Queue.Resource) =>
-                view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) },
+            { Tab: "Queues" } => await ReadQueuesAsync(view, user, cancellationToken),
             // A new instance is rendered again, which updates the durations in its cells.
             { Listing: not null } => view with { },
             _ => view,
         };
-
-        bool MayList(ResourceDescriptor resource) => user.May(new("list", resource, null));
     }
 
     /// <param name="revision">The revision to read at, or null for the latest.</param>
@@ -72,6 +71,15 @@ internal sealed class PageReader(
             EarlierYaml = view.Yaml,
             Changes = [.. changes.Concat(view.Changes).Take(ObjectHistory.ChangesMax)],
         };
+    }
+
+    private async Task<PageView> ReadQueuesAsync(
+        PageView view, IDashboardUser user, CancellationToken cancellationToken)
+    {
+        var usages = await sources.Client.ListAsync<QueueUsage>(ListQuery.All, cancellationToken);
+        view = view with { QueueUsages = usages.FindAll(one => user.May(ViewerPermission.On("get", one.ToKey()))) };
+        if (!user.May(new("list", Queue.Resource, null))) return view;
+        return view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) };
     }
 
     private async Task<ILookup<string, double>> SharesAsync(DateTimeOffset end, CancellationToken cancellationToken)

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
@@ -72,6 +73,12 @@ public sealed record PageView(
     /// <summary>On the queues page, each queue's share in percent over the last few minutes.</summary>
     public ILookup<string, double>? Shares { get; init; }
 
+    /// <summary>On the queues page, the usage that the viewer may read.</summary>
+    internal IReadOnlyList<QueueUsage> QueueUsages { get; init; } = [];
+
+    /// <summary>The days for which that usage is shown, as <see cref="UsagePeriod.Parse"/> takes them.</summary>
+    internal string Period { get; init; } = "";
+
     public IReadOnlyList<StatusTable> Facts { get; init; } = [];
 
     /// <summary>The recent changes of <see cref="Item"/>, newest first.</summary>
@@ -127,6 +134,7 @@ public sealed record PageView(
             Catalog = new(kinds),
             Namespace = Value("ns") is { Length: > 0 } place ? place : null,
             Sort = Value("sort"),
+            Period = Value("period"),
             PageNumber = int.TryParse(Value("page"), out var number) ? number : 1,
         };
         if (ObjectAddresses.Find(path, kinds) is { } key)
@@ -176,7 +184,7 @@ public sealed record PageView(
         "/queues" =>
         [
             new("shares", typeof(QueueTable)), new("frameworks", typeof(FrameworkTable)),
-            new("waiting", typeof(PendingPods)),
+            new("hours", typeof(QueueHours)), new("waiting", typeof(PendingPods)),
         ],
         "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
         "/packing" => [new("packing", typeof(PackingView))],

@@ -14,6 +14,9 @@ public sealed class ReplicaSpread(Topology zones, NodeFilter reachable) : PodSet
     // takes this path, so it must not cost a lookup per node.
     private readonly List<Dictionary<int, int>> _rowsAbove = [];
 
+    /// <summary>Whether some node has more than one replica.</summary>
+    public bool SharesNode => _rowsAbove.Count > 1;
+
     /// <summary>Clears all rows except the preferred ones. At least one remains, if there was any.</summary>
     internal void RetainBest(Span<byte> rows)
     {

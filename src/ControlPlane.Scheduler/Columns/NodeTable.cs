@@ -209,6 +209,8 @@ public sealed partial class NodeTable
 
     internal NodePrefilter Prefilter => field ??= new(this);
 
+    internal NodeLoad Load => field ??= new(this);
+
     /// <summary>The per-GPU allocations.</summary>
     internal GpuColumn Gpus { get; } = new();
 

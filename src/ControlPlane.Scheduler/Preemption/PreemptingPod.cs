@@ -11,6 +11,9 @@ namespace ControlPlane.Scheduler.Preemption;
 public readonly record struct PreemptingPod(
     PodClass Class, QueueNode Queue, int Priority, bool IsCritical = false, bool MayEvict = true)
 {
+    /// <summary>Whether it never finishes by itself, and so does not wait for a gang's turn to end.</summary>
+    public bool IsService { get; init; }
+
     /// <summary>Returns whether it takes precedence over a pod of its own queue.</summary>
     public bool Outranks(int priority, bool isCritical) => IsCritical == isCritical ? Priority > priority : IsCritical;
 }

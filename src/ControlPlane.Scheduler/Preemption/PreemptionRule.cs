@@ -196,7 +196,8 @@ public sealed class PreemptionRule
         {
             var resource = Requests[index].Resource;
             var change = ChangeOf(rival.Side, resource, victim);
-            var left = (double)_tree.RunningOf(rival.Side, resource) + change - AmountOf(victim, resource);
+            var lost = victim.UnitSize * AmountOf(victim, resource);
+            var left = (double)_tree.RunningOf(rival.Side, resource) + change - lost;
             share = Math.Max(share, left / (double)_tree.Table.TotalOf(resource));
             // An empty victim stands for any pod.
             var isHeld = victim.Requests.IsEmpty || NodeTable.AmountOf(victim.Requests, resource) > 0;

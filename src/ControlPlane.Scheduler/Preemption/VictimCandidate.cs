@@ -49,6 +49,9 @@ public sealed record VictimCandidate(
     /// <summary>The number of other pods that would be preempted with it.</summary>
     public int CompanionCount { get; init; }
 
+    /// <summary>The number of such pods that its queue must be able to spare, for an equal queue to take it.</summary>
+    public int UnitSize { get; init; } = 1;
+
     /// <summary>The ready pods of its app. Null unless it is one of them.</summary>
     public ReadyPods? App { get; init; }
 }

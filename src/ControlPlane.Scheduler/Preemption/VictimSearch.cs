@@ -79,25 +79,34 @@ public sealed class VictimSearch
 
     private int BestOf(byte[] rows, RowCost[] costs)
     {
+        var best = CheapestOf(rows, costs);
+        var affinity = _rule.Pod.Class.Affinity;
+        if (best < 0 || !affinity.HasPreferences) return best;
         var cheapest = new byte[rows.Length];
-        var least = RowCost.Infeasible;
+        for (var row = 0; row < costs.Length; row++)
+        {
+            if (costs[row].Rank == costs[best].Rank && RowBits.Has(rows, row)) RowBits.Set(cheapest, row, true);
+        }
+
+        PreferenceScoring.RetainBest(affinity, cheapest, costs.Length);
+        return CheapestOf(cheapest, costs);
+    }
+
+    // Evaluates the rows that have changed. Returns the first with the lowest rank and then age, or -1.
+    private int CheapestOf(byte[] rows, RowCost[] costs)
+    {
+        var best = -1;
+        var leastRank = RowCost.Infeasible;
+        var leastAge = long.MinValue;
         for (var row = 0; row < costs.Length; row++)
         {
             if (!RowBits.Has(rows, row)) continue;
-            if (costs[row].Version != _table.VersionOf(row)) Evaluate(row, out costs[row]);
-            if (costs[row].Rank > least) continue;
-            if (costs[row].Rank < least) cheapest.AsSpan(0, (row >> 3) + 1).Clear();
-            least = costs[row].Rank;
-            RowBits.Set(cheapest, row, true);
-        }
-
-        if (least == RowCost.Infeasible) return -1;
-        var wanted = _rule.Pod.Class;
-        if (wanted.Affinity.HasPreferences) PreferenceScoring.RetainBest(wanted.Affinity, cheapest, costs.Length);
-        var best = -1;
-        for (var row = 0; row < costs.Length; row++)
-        {
-            if (RowBits.Has(cheapest, row) && (best < 0 || costs[row].Age < costs[best].Age)) best = row;
+            ref var cost = ref costs[row];
+            if (cost.Version != _table.VersionOf(row)) Evaluate(row, out cost);
+            if (cost.Rank == leastRank ? cost.Age >= leastAge : cost.Rank > leastRank) continue;
+            best = row;
+            leastRank = cost.Rank;
+            leastAge = cost.Age;
         }
 
         return best;

@@ -80,7 +80,8 @@ internal sealed class VictimSet(Shortfall shortfall, PreemptionRule rule, IVicti
 
     // The pods of one class share their array of requests.
     private static bool AreAlike(VictimCandidate left, VictimCandidate right) =>
-        left.Queue == right.Queue && left.Kind == right.Kind && left.Requests == right.Requests;
+        left.Queue == right.Queue && left.Kind == right.Kind && left.Requests == right.Requests
+        && left.UnitSize == right.UnitSize;
 
     private bool TryAdd(VictimCandidate next)
     {

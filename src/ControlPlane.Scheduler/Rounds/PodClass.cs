@@ -42,6 +42,9 @@ public sealed class PodClass
 
     public bool IsSpreading { get; }
 
+    /// <summary>Whether it prefers the least loaded node, until the cluster is getting full.</summary>
+    public bool IsBalanced { get; init; }
+
     /// <summary>The inter-pod rules and scheduling preferences.</summary>
     public AffinityProfile Affinity { get; init; } = AffinityProfile.None;
 

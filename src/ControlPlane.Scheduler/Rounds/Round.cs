@@ -84,6 +84,10 @@ public static class Round
         }
     }
 
+    /// <summary>Returns the row that a pod would get now, or <see cref="BestFit.None"/>. Allocates nothing.</summary>
+    public static int Preview(NodeTable table, PodClass wanted, NodePacking? packing) =>
+        new RowChooser(table, packing).Preview(wanted);
+
     /// <summary>Returns false if a queue's next pod or gang certainly cannot start in this round.</summary>
     /// <param name="mustFit">Whether to search the nodes, rather than rely on what is known.</param>
     private static bool CanStart(
@@ -100,7 +104,7 @@ public static class Round
             return false;
         }
 
-        if (wanted != backlog.Fitting && !new RowChooser(table, packing).HasRowFor(wanted)) return false;
+        if (wanted != backlog.Fitting && Preview(table, wanted, packing) == BestFit.None) return false;
         backlog.Fitting = wanted;
         return true;
     }

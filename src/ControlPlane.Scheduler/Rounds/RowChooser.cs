@@ -24,7 +24,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
     {
         var row = BestFit.None;
         if (ReferenceEquals(wanted, _lastClass)
-            && !wanted.IsSpreading && wanted.Affinity.IsStatic
+            && !wanted.IsSpreading && !wanted.IsBalanced && wanted.Affinity.IsStatic
             && _lastRow != BestFit.None && Fits(_lastRow, wanted))
         {
             // The fullest fitting node only got fuller and nothing else changed, so it is still the best.
@@ -48,13 +48,13 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         return row;
     }
 
-    /// <summary>Returns whether such a pod fits now, without placing it.</summary>
-    public bool HasRowFor(PodClass wanted)
+    /// <summary>Returns the row that such a pod would get now, or <see cref="BestFit.None"/>.</summary>
+    public int Preview(PodClass wanted)
     {
         var row = Choose(wanted);
         _chosenGpus = default;
         if (row == BestFit.None) wanted.MarkUnschedulable(table);
-        return row != BestFit.None;
+        return row;
     }
 
     private int Choose(PodClass wanted)
@@ -99,7 +99,8 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         var affinity = wanted.Affinity;
         var gpuMilli = table.GpuMilliOf(wanted.Dimensions);
         var isPacking = packing?.Gpus.HasRows == true;
-        if (affinity.IsStatic && !affinity.HasPreferences && gpuMilli == 0 && !isPacking)
+        var isBalancing = wanted.IsBalanced && table.Load.IsLight;
+        if (affinity.IsStatic && !affinity.HasPreferences && gpuMilli == 0 && !isPacking && !isBalancing)
         {
             return (isPreferred ? wanted.BestPreferred : wanted.BestEligible).Choose(table, scan, rows);
         }
@@ -110,7 +111,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         rows[..length].CopyTo(open);
         foreach (var rule in affinity.Rules) rule.Filter(open);
         if (gpuMilli > 0 && (!isPacking || affinity.HasPreferences)) table.Gpus.Filter(gpuMilli, open, table.RowCount);
-        if (affinity.HasPreferences && Feasibility.Filter(scan.Demand, open, table.RowCount))
+        if ((affinity.HasPreferences || isBalancing) && Feasibility.Filter(scan.Demand, open, table.RowCount))
         {
             PreferenceScoring.RetainBest(affinity, open, table.RowCount);
         }
@@ -122,10 +123,14 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             var others = space.AsSpan(length, length);
             open.CopyTo(others);
             if (isPacking) packing!.Gpus.ExcludeGpuNodes(others);
-            row = scan.ChooseOfAll(table, others);
+            row = isBalancing ? table.Load.EmptiestOf(others) : scan.ChooseOfAll(table, others);
         }
 
-        if (isPacking && row == BestFit.None) row = packing!.Gpus.Choose(wanted.Shape, open, out _chosenGpus);
+        if (isPacking && row == BestFit.None)
+        {
+            row = isBalancing ? table.Load.EmptiestOf(open) : packing!.Gpus.Choose(wanted.Shape, open, out _chosenGpus);
+        }
+
         ArrayPool<byte>.Shared.Return(space);
         return row;
     }

@@ -114,6 +114,40 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         Assert.InRange(whenFull, TimeSpan.Zero, whenEmpty + BatchBacklog.GracePeriod + imprecision);
     }
 
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "visitors")]
+    public async Task After_each_host_is_drained_in_turn_the_replicas_spread_again_without_a_failed_request()
+    {
+        await cluster.EnsureStartedAsync();
+        await PrepareAsync();
+        await using var visits = new Visits(cluster.Hosts, cluster.ServiceAddress);
+        await UntilAllPathsWorkAsync(visits);
+        var start = visits.Now;
+        foreach (var host in cluster.Hosts)
+        {
+            await cluster.Kubectl.OkAsync("drain", host.Name, "--ignore-daemonsets");
+            await cluster.Kubectl.OkAsync("uncordon", host.Name);
+            await cluster.UntilHealthyAsync();
+        }
+
+        var drainedAt = visits.Now;
+        Assert.DoesNotContain(cluster.Hosts[^1].Name, await cluster.ReplicaNodesAsync());
+        await Eventually.BecomesAsync(() => cluster.ReplicaNodesAsync(),
+            nodes => nodes.Count == 3 && nodes.Distinct().Count() == 3, TimeSpan.FromMinutes(5));
+        output.WriteLine($"spread again after {(visits.Now - drainedAt).TotalSeconds:0} s");
+        await cluster.Api.UntilAsync("/api/v1/namespaces/default/pods?labelSelector=controlplane.dev/app=shop",
+            pods => pods.Count("items") == 3);
+        var seen = await visits.BetweenAsync(start, visits.Now);
+        Report(seen, start, out _);
+        Assert.DoesNotContain(seen, visit => visit.Failure is not null);
+    }
+
+    // This also opens the proxies' connections to all replicas.
+    private static async Task UntilAllPathsWorkAsync(Visits visits) =>
+        await Eventually.BecomesAsync(() => visits.BetweenAsync(visits.Now, visits.Now + TimeSpan.FromSeconds(1)),
+            sample => sample.Count > 0 && sample.TrueForAll(visit => visit.Failure is null), JsonCluster.Timeout);
+
     private static Switch StepClock(TimeSpan step) => (host, isStepped) =>
     {
         host.SetClock(isStepped ? step : TimeSpan.Zero);
@@ -201,7 +235,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         }
     }
 
-    // Running pods are not moved, so after a fault two replicas may share a host.
+    // After a fault, two replicas share a host for minutes, or for hours if the other has failed twice.
     private async Task PrepareAsync()
     {
         await cluster.UntilHealthyAsync();
@@ -214,10 +248,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         if (fault.StopsNode) healthy.Remove(victim.Name);
         var nodesBefore = await cluster.NodeStatesAsync();
         await using var visits = new Visits(cluster.Hosts, cluster.ServiceAddress);
-
-        // Every path must work before the fault. This also opens the proxies' connections to all replicas.
-        await Eventually.BecomesAsync(() => visits.BetweenAsync(visits.Now, visits.Now + TimeSpan.FromSeconds(1)),
-            sample => sample.Count > 0 && sample.TrueForAll(visit => visit.Failure is null), JsonCluster.Timeout);
+        await UntilAllPathsWorkAsync(visits);
 
         var start = visits.Now;
         List<Visit> seen;

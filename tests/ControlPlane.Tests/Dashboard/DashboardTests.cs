@@ -12,6 +12,7 @@ using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
@@ -33,6 +34,24 @@ namespace ControlPlane.Tests.Dashboard;
 /// <summary>Sends browser requests to a real web server on loopback.</summary>
 public sealed class DashboardTests
 {
+    [Theory]
+    [InlineData("2026-03", "1.50")]
+    [InlineData("2026-03-15..2026-04", "2.25")]
+    [InlineData("May", "is not a period")]
+    public async Task The_queues_page_shows_the_hours_of_a_period(string period, string expected)
+    {
+        await using var dashboard = await TestDashboard.StartAsync();
+        dashboard.Api.Create(QueueUsage.Resource,
+            Given.Parse("{'metadata':{'name':'a'},'days':[{'date':'2026-03-14','gpuMilliSeconds':5400000},"
+                + "{'date':'2026-04-30','gpuMilliSeconds':8100000}]}"));
+        await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
+        using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at=/queues?period={period}"));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        var line = "";
+        while (!line.Contains("This month")) line = await live.ReadLineAsync(timeout.Token) ?? throw new IOException();
+        Assert.Contains(expected, line);
+    }
+
     [Fact]
     public async Task Nothing_is_shown_without_a_session_and_a_login_link_works_once()
     {

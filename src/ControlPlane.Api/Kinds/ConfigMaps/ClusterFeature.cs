@@ -92,6 +92,15 @@ public sealed record ClusterFeature(string Name, string Description)
         "Keep capacity reserved for a gang or a large pod while it makes progress, also against its own queue",
         check: "Small pods can wait longer, and capacity stays idle while it is collected");
 
+    internal static ClusterFeature BalanceServices { get; } = Add(ProductRelease.V05, "balance-services",
+        "Place long-running pods on the least loaded node, until the cluster is 60% full",
+        check: "Fewer nodes stay empty, so a pod that needs a whole node may find none");
+
+    internal static ClusterFeature RebalanceReplicas { get; } = Add(ProductRelease.V05, "rebalance-replicas",
+        "Move stateless replicas that share a node when another node has fewer",
+        check: "Running pods are replaced, and lose their `emptyDir` and connections. Opt out Deployments that must "
+            + "not move. It needs `spread-replicas`");
+
     internal static ClusterFeature BorrowerPromotion { get; } = Add(ProductRelease.V05, "borrower-promotion",
         "Give a queue's regular capacity to its running borrowers before its new pods",
         check: "A promoted borrower holds regular capacity, so higher tiers must preempt it");

@@ -16,7 +16,7 @@ internal sealed class FailedSizes
 {
     private const int SizesMax = 64;
 
-    private readonly Dictionary<(PlacementConstraints, QueueNode, int, bool, bool), List<FailedSize>>
+    private readonly Dictionary<(PlacementConstraints, QueueNode, int, bool, bool, bool), List<FailedSize>>
         _failures = [];
 
     public void Clear() => _failures.Clear();
@@ -32,8 +32,8 @@ internal sealed class FailedSizes
     public SearchFailure? Find(PreemptingPod pod) =>
         _failures.GetValueOrDefault(KeyOf(pod))?.Find(known => IsAtMost(known.Class, pod.Class))?.Failure;
 
-    private static (PlacementConstraints, QueueNode, int, bool, bool) KeyOf(PreemptingPod pod) =>
-        (pod.Class.Constraints, pod.Queue, pod.Priority, pod.IsCritical, pod.MayEvict);
+    private static (PlacementConstraints, QueueNode, int, bool, bool, bool) KeyOf(PreemptingPod pod) =>
+        (pod.Class.Constraints, pod.Queue, pod.Priority, pod.IsCritical, pod.MayEvict, pod.IsService);
 
     // Requesting a further resource can bring a pod under a guarantee, so both must request the same ones.
     private static bool IsAtMost(PodClass small, PodClass large) => small.Requests.Length == large.Requests.Length

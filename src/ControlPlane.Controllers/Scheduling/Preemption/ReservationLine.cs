@@ -100,12 +100,31 @@ internal sealed class ReservationLine(ClusterState state)
         var tree = state.Queues.Tree;
         var queue = gang.Queue.Node!;
         if (!tree.Past.IsKnown || tree.FindGuarantee(queue, gang.Class.Requests) is not null) return false;
-        return Rivals.Exists(rival => rival.Queue != queue && rival.Queue.Tier == queue.Tier
+        var rivals = Rivals.Concat(RunningRivalsOf(gang.Class));
+        return rivals.Any(rival => rival.Queue != queue && rival.Queue.Tier == queue.Tier
             && tree.Turns.Compare(rival.Queue, rival.Class.Requests, queue, gang.Class.Requests) < 0);
     }
 
-    // A gang's victim search can report an obstacle for its first pod, although the rest would fit nowhere.
-    private bool CanEverStart(ScheduledPod pod)
+    // A Job creates its next pod only when one finishes, so its queue can have a backlog without a pending pod.
+    private IEnumerable<(QueueNode Queue, PodClass Class)> RunningRivalsOf(PodClass wanted)
+    {
+        if (!state.HasLastingReservations) yield break;
+        foreach (var queue in state.Queues.All)
+        {
+            if (queue is not { Node: { } node, LastPlacement.Pod: { IsService: false, NodeName: not null } last })
+            {
+                continue;
+            }
+
+            var needsTheSame = wanted.Requests.All(
+                request => request.Amount == 0 || NodeTable.AmountOf(last.Class.Requests, request.Resource) > 0);
+            if (needsTheSame) yield return (node, last.Class);
+        }
+    }
+
+    /// <summary>Returns false for a pod of a gang that is not ready, or would not fit an empty cluster.</summary>
+    /// <remarks>A victim search can report an obstacle for the first pod, although the rest fit nowhere.</remarks>
+    public bool CanEverStart(ScheduledPod pod)
     {
         if (pod.Gang?.StartsWith is not { } gang) return true;
         if (gang.First != pod || !gang.IsReady) return false;

@@ -82,9 +82,18 @@ internal sealed partial class VictimSelector(TimeProvider time)
     {
         var tree = state.Queues.Tree;
         var queue = pod.Queue.Node!;
-        var isGuaranteed = tree.FindGuarantee(queue, pod.Class.Requests) is not null;
+        var isGuaranteed = tree.FindGuarantee(queue, pod.Class.Requests) is not null
+            || (queue.NearestGuaranteed is not null && IsHopeless(state, pod));
         var share = QueueStatuses.ShareOf(state, queue) / queue.Settings.Weight;
         return new(TurnOf(record), !pod.IsCritical, !isGuaranteed, queue.Tier, share);
+    }
+
+    // Such a pod is tried early, so that the guaranteed pods behind it keep their place among the queues.
+    private static bool IsHopeless(ClusterState state, ScheduledPod pod)
+    {
+        if (pod.IsReserving) return false;
+        return !pod.Class.FitsEmptyNode(state.Nodes) || !pod.Class.SatisfiesRulesSomewhere(state.Nodes)
+            || !new ReservationLine(state).CanEverStart(pod);
     }
 
     /// <summary>Returns the pods whose search has not failed since the last change, one for each gang.</summary>

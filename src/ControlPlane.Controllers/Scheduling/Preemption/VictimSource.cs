@@ -99,6 +99,7 @@ internal sealed class VictimSource : IVictimSource
             Gpus = pod.Gpus,
             Sets = pod.Class.Affinity.Sets,
             CompanionCount = Groups.Has(pod) ? pod.Gang!.DisruptedWith!.AssignedCount - 1 : 0,
+            UnitSize = _preemptor.IsService ? 1 : GangTurns.UnitSizeOf(_state, pod),
             App = kind > HolderKind.Nomination ? _pass.Apps.Of(pod) : null,
         };
     }

@@ -82,8 +82,8 @@ internal sealed class ClusterState
     public long Version => _version + Offers.Version;
 
     /// <summary>Differs after every change that can let a failed victim search succeed.</summary>
-    public object SearchVersion =>
-        (Checkpoint, Nodes.CapacityVersion, Budgets.Version, Offers.Version, Queues.Tree, IsolatesTenants);
+    public object SearchVersion => (Checkpoint, Nodes.CapacityVersion, Budgets.Version, Offers.Version, Queues.Tree,
+        IsolatesTenants, GangTurns.PeriodOf(this));
 
     /// <summary>Set it to its earlier value after undoing a trial, so that the trial invalidates no cache.</summary>
     public (long Availability, long Holders) Checkpoint
@@ -114,6 +114,9 @@ internal sealed class ClusterState
 
     /// <summary>Whether <see cref="ClusterFeature.BorrowerPromotion"/> is enabled.</summary>
     public bool PromotesBorrowers { get; private set; }
+
+    /// <summary>Whether <see cref="ClusterFeature.RebalanceReplicas"/> is enabled.</summary>
+    public bool RebalancesReplicas { get; private set; }
 
     /// <summary>The highest <see cref="ScheduledPod.AssignedAt"/> so far.</summary>
     public long LastAssignedAt => _lastArrival;
@@ -182,6 +185,8 @@ internal sealed class ClusterState
         IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
         Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
         _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
+        _classes.BalancesServices = ClusterFeature.BalanceServices.IsEnabledIn(view);
+        RebalancesReplicas = ClusterFeature.RebalanceReplicas.IsEnabledIn(view);
         MarksReclaimed = ClusterFeature.JobReclaim.IsEnabledIn(view);
         HasLastingReservations = ClusterFeature.LastingReservations.IsEnabledIn(view);
         PromotesBorrowers = ClusterFeature.BorrowerPromotion.IsEnabledIn(view);
@@ -316,7 +321,10 @@ internal sealed class ClusterState
         else UpsertPod(current, isLiveRead: true);
     }
 
-    private PodClass ClassOf(Pod pod)
+    /// <inheritdoc cref="Round.Preview"/>
+    public int Preview(PodClass wanted) => Round.Preview(Nodes, wanted, _packing);
+
+    public PodClass ClassOf(Pod pod)
     {
         var regular = _classes.Of(pod, Gangs.Of(pod));
         return Reclaiming.IsRevocable(pod) ? regular.AsRevocable(Nodes) : regular;

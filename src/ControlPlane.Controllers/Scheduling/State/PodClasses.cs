@@ -31,18 +31,23 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     private readonly WeakReference<PodSpec?> _lastSpec = new(null);
     private int _specCount;
     private long _keyChars;
+    private bool _isBalancing;
 
     // The table's NamedResourceCount when a request was first left out for lack of a column.
     private int? _omittedAt;
 
     /// <summary>
-    /// Whether a resource that a class omits may have a column now, or <see cref="SpreadsReplicas"/> has changed.
+    /// Whether a resource that a class omits may have a column now, or a placement rule was switched.
     /// <see cref="Clear"/> resets it.
     /// </summary>
-    public bool IsStale => _omittedAt < table.NamedResourceCount || SpreadsReplicas != AffinityTerms.SpreadsReplicas;
+    public bool IsStale => _omittedAt < table.NamedResourceCount || SpreadsReplicas != AffinityTerms.SpreadsReplicas
+        || BalancesServices != _isBalancing;
 
     /// <summary>Whether replicas are spread by default. It takes effect at the next <see cref="Clear"/>.</summary>
     public bool SpreadsReplicas { get; set; }
+
+    /// <summary>Whether services prefer emptier nodes. It takes effect at the next <see cref="Clear"/>.</summary>
+    public bool BalancesServices { get; set; }
 
     /// <summary>The inter-pod affinity index. Changes to it can move pods to other classes.</summary>
     public AffinityIndex AffinityTerms { get; } = new(table);
@@ -52,6 +57,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     {
         _classes.Clear();
         _omittedAt = null;
+        _isBalancing = BalancesServices;
         AffinityTerms.Clear();
         AffinityTerms.SpreadsReplicas = SpreadsReplicas;
     }
@@ -78,6 +84,8 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         var neighbors = AffinityTerms.Of(pod, constraints, gang, out var relations);
         var key = written + KeyOf(volumes) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
         if (volumes?.VolumeFilter is not null) key += $"\nfilter {pod.Metadata.Uid} {claims!.Version}";
+        var isBalanced = _isBalancing && Spreading.IsBalanced(pod);
+        if (isBalanced) key += "\nbalanced";
         if (_classes.TryGetValue(key, out var known)) return known;
         if (_classes.Count >= ClassCountMax || (_keyChars += key.Length) > KeyCharsMax)
         {
@@ -100,7 +108,11 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         }
 
         if (missing is not null) constraints = constraints with { Obstacle = $"Insufficient {missing} on every node" };
-        return _classes[key] = new(requests, constraints, isSpreading) { Affinity = neighbors };
+        return _classes[key] = new(requests, constraints, isSpreading)
+        {
+            Affinity = neighbors,
+            IsBalanced = isBalanced && !isSpreading,
+        };
     }
 
     /// <param name="missing">The first requested resource that has no column, or null.</param>

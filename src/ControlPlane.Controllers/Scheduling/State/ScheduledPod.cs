@@ -17,6 +17,7 @@ internal sealed class ScheduledPod
 
     private readonly DateTimeOffset _created;
     private bool _isBeingDeleted;
+    private bool _mayEvict;
 
     /// <param name="podClass">The pod's scheduling class.</param>
     public ScheduledPod(ResourceObject pod, PodClass podClass)
@@ -58,7 +59,7 @@ internal sealed class ScheduledPod
 
     /// <summary>The pod as the preemption rule sees it. Its queue must exist.</summary>
     public PreemptingPod AsPreemptor =>
-        new(Class, Queue.Node!, Priority, IsCritical, Pod.As<Pod>().Spec.PreemptionPolicy != "Never");
+        new(Class, Queue.Node!, Priority, IsCritical, _mayEvict) { IsService = IsService };
 
     /// <summary>
     /// Whether it is nominated without victims, and collects capacity as other pods finish. Such a reservation can
@@ -195,6 +196,7 @@ internal sealed class ScheduledPod
         // Copied, because a victim search reads these of every pod, and the view costs several cache misses.
         var view = pod.As<Pod>();
         _isBeingDeleted = view.Metadata.IsBeingDeleted;
+        _mayEvict = view.Spec.PreemptionPolicy != "Never" && ReplicaMove.ReplacedBy(view) is null;
         IsService = view.Spec.RestartPolicy == "Always";
         ReadyAppUid = view.Metadata.ControllerRef is { Kind: not "Job" } owner && view.IsReady ? owner.Uid : null;
     }

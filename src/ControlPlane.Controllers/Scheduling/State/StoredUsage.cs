@@ -29,6 +29,9 @@ internal sealed class StoredUsage(ClusterState state)
     /// <summary>The store's version floor. Below the field's level, the API rejects a status that has it.</summary>
     public int VersionFloor { get; set; } = int.MaxValue;
 
+    /// <summary>Whether the API accepts usage.</summary>
+    public bool IsWritable => IsEnabled && VersionFloor >= FieldLevel;
+
     public void Observe(ResourceObject queue) => _queues?[queue.Name] = queue;
 
     /// <summary>Adopts what an earlier leader stored. Call it once, after the first objects were applied.</summary>
@@ -57,7 +60,7 @@ internal sealed class StoredUsage(ClusterState state)
     /// <summary>Returns the value of a queue's field, or null if it has none.</summary>
     public JsonObject? Of(QueueNode queue)
     {
-        if (!IsEnabled || VersionFloor < FieldLevel) return null;
+        if (!IsWritable) return null;
         var tree = state.Queues.Tree;
         // A queue without siblings takes no turns.
         if (tree.All.Count < 2) return null;

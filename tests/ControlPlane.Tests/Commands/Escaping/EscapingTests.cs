@@ -38,7 +38,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
     private static readonly string[] PrintErrors =
     [
         "apply -f FILES/job.yaml", "plan -f FILES/job.yaml", "get pod/p", "describe pod/p", "delete pod/p", "logs p",
-        "doctor", "version", "dashboard", "dashboard token", "token create", "move-leader",
+        "doctor", "version", "dashboard", "dashboard token", "token create", "move-leader", "usage",
         "workflow stop r", "workflow retry r", "snapshot save FILES/snapshot",
         "backup setup", "backup now", "backup disable",
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",

@@ -104,7 +104,8 @@ internal sealed class AgingCluster : IDisposable
     {
         // Once two alike pods have swapped nodes, the random events hit different ones.
         var count = _rests.Zip(twin._rests).TakeWhile(rest => rest.First == rest.Second).Count() + 1;
-        Assert.Equal(_placements.Take(count), twin._placements.Take(count));
+        var isSame = _placements.Take(count).SequenceEqual(twin._placements.Take(count));
+        Check(isSame, $"pods that can never start have changed rest {count}\n{twin.Log}\n\nWithout them:");
     }
 
     public void Dispose() => _cluster.Dispose();

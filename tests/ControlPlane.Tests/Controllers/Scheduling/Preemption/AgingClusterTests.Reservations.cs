@@ -101,6 +101,34 @@ public sealed partial class AgingClusterTests
         Assert.True(await backlogs.RunAsync(TimeSpan.FromHours(3), until: "large"));
     }
 
+    [Theory]
+    [InlineData("a service arrives")]
+    [InlineData("six hours pass")]
+    public async Task A_gang_that_needs_the_whole_cluster_keeps_its_turn_until(string end)
+    {
+        using var backlogs = new BacklogCluster((int)PropertyTest.Seed);
+        var cluster = backlogs.Cluster;
+        cluster.Enable("lasting-reservations");
+        foreach (var name in (string[])["q0", "q1"])
+        {
+            cluster.AddQueue(name);
+            cluster.AddNode(name, cpu: 32, gpus: NodeGpus);
+        }
+
+        AddBacklogs(backlogs, "q0");
+        await backlogs.RunAsync(HalfHour);
+        cluster.AddGang(BacklogCluster.JobOf("large", "q1", NodeGpus), 2);
+        Assert.True(await backlogs.RunAsync(7 * HalfHour, until: "large"));
+        cluster.ChangeLeader();
+        await backlogs.RunAsync(TimeSpan.FromHours(5));
+        Assert.Equal((2, 0), (cluster.Running("large").Count, cluster.VictimCount));
+
+        if (end == "a service arrives") cluster.Add(new("infer", "q0", Gpus: 1));
+        else cluster.Time.Advance(TimeSpan.FromHours(1));
+        await cluster.SettleAsync();
+        Assert.Single(cluster.Running("large"));
+    }
+
     [Fact]
     public async Task A_pod_that_never_finishes_terminating_stalls_a_reservation_only_once()
     {

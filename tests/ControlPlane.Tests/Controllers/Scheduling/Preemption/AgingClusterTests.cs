@@ -7,6 +7,8 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
 {
     [Theory]
     [InlineData(0, 15)]
+    // With the default seed, a gang that can never start is ahead of a guaranteed pod.
+    [InlineData(10_112, 1)]
     [InlineData(15, 200, Explicit = true, Traits = ["Speed", "Slow"])]
     public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(int first, int count)
     {

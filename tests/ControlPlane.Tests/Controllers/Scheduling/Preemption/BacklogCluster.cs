@@ -87,7 +87,7 @@ internal sealed class BacklogCluster(int seed) : IDisposable
             var count = pods.Count(pod => !pod.IsBound && BacklogOf(pod) == backlog) / backlog.GangSize;
             if (onlyIfEmpty && count > 0) continue;
             // Enough to take whatever becomes free at once, so that no queue wins because another ran out of pods.
-            var wanted = Math.Max(2, GpusPerNode / backlog.App.Gpus / backlog.GangSize);
+            var wanted = Math.Max(2, Math.Max(GpusPerNode, Cluster.GpuCount) / backlog.App.Gpus / backlog.GangSize);
             for (; count < wanted; count++) Submit(backlog);
             hasAdded = true;
         }

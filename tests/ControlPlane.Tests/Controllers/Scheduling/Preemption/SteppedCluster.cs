@@ -98,6 +98,9 @@ internal sealed class SteppedCluster : IDisposable
 
     public TestApi Api { get; }
 
+    /// <summary>Whether the scheduler's events are stored, in the background.</summary>
+    public bool WritesEvents { get; init; }
+
     public ClusterState State { get; private set; } = new();
 
     public IReadOnlyList<Pod> Pods => Api.All<Pod>();
@@ -130,6 +133,8 @@ internal sealed class SteppedCluster : IDisposable
         Api.Create(Node.Resource, node);
         _gpus[name] = gpus;
     }
+
+    public int GpuCount => _gpus.Values.Sum();
 
     public int GpusOf(string node) => _gpus[node];
 
@@ -253,6 +258,7 @@ internal sealed class SteppedCluster : IDisposable
     {
         var informers = new InformerSet(Api, Time, NullLogger.Instance);
         var events = new EventRecorder(Api, Time, NullLogger.Instance);
+        if (WritesEvents) _ = events.RunAsync(_stop.Token);
         var loop = new SchedulingLoop(new(Api, informers, events, Time, NullLogger.Instance));
         // The loop reads the feature switches from this cache, which only needs its first list.
         using (var listing = new CancellationTokenSource())

@@ -1,0 +1,47 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Facts;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Api.Kinds.QueueUsages;
+
+/// <summary>What the pods of the queue of the same name have requested, by day. The scheduler writes it.</summary>
+/// <remarks>Not in the Queue's status, which is rewritten every second, and which <c>default</c> lacks.</remarks>
+[OwnKind("queueusages", IsNamespaced = false, Since = 6, Columns = ["Days:integer", "Updated"])]
+internal sealed record QueueUsage : IResource<QueueUsage>
+{
+    public const int DaysMax = 400;
+
+    public static ResourceDescriptor Resource => field ??= ResourceFacts.Of("controlplane.dev", "v1", "queueusages");
+
+    public static JsonTypeInfo<QueueUsage> TypeInfo => field ??= KindJson.TypeInfo<QueueUsage>(new QueueUsageJson());
+
+    public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
+
+    /// <summary>The end of the time that is counted.</summary>
+    public DateTimeOffset? UpdateTime { get; init; }
+
+    /// <summary>The last 400 days on which the queue or a descendant ran pods, oldest first.</summary>
+    public ImmutableArray<QueueUsageDay> Days { get; init => field = value.IsDefault ? [] : value; } = [];
+}
+
+/// <summary>The requests of pods, multiplied by the time that they held them on one day.</summary>
+internal sealed record QueueUsageDay
+{
+    /// <summary>The day in UTC, such as 2026-03-14.</summary>
+    public string Date { get; init => field = value ?? ""; } = "";
+
+    /// <summary>Millicores times seconds.</summary>
+    public long CpuMilliSeconds { get; init; }
+
+    /// <summary>MiB times seconds.</summary>
+    public long MemoryMiBSeconds { get; init; }
+
+    /// <summary>Thousandths of a GPU times seconds.</summary>
+    public long GpuMilliSeconds { get; init; }
+}
+
+[JsonSerializable(typeof(QueueUsage))]
+internal sealed partial class QueueUsageJson : JsonSerializerContext;

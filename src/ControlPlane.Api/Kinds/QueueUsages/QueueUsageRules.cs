@@ -1,0 +1,25 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Tables;
+
+namespace ControlPlane.Api.Kinds.QueueUsages;
+
+internal sealed class QueueUsageRules : KindRules
+{
+    public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
+        [Cell.Name(document), document.Count("days"), Cell.Since(document, now, "updateTime")];
+
+    internal override void Check(ObjectCheck document)
+    {
+        document.AtMost("days", QueueUsage.DaysMax);
+        document.UniqueBy("days", "date");
+        foreach (var day in document.Items("days"))
+        {
+            day.RequireSyntax("date", text => UsagePeriod.DayOf(text) is null ? "must be like 2026-03-14" : null);
+            day.NotNegative("cpuMilliSeconds", "memoryMiBSeconds", "gpuMilliSeconds");
+        }
+    }
+}

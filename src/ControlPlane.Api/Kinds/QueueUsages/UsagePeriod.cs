@@ -1,0 +1,62 @@
+using System.Globalization;
+
+namespace ControlPlane.Api.Kinds.QueueUsages;
+
+/// <summary>What a queue and its descendants have requested in a period.</summary>
+internal sealed record UsageHours(string Queue, double Cpu, double MemoryGiB, double Gpu);
+
+/// <summary>Whole days in UTC, including both ends.</summary>
+internal sealed record UsagePeriod(DateOnly First, DateOnly Last)
+{
+    public const string Syntax =
+        "today, yesterday, a day (2026-03-14), a month (2026-03) or a range (2026-01..2026-03)";
+
+    private const string DayFormat = "yyyy-MM-dd";
+    private const double SecondsPerHour = 3600;
+
+    /// <param name="text">See <see cref="Syntax"/>. Empty for the current month.</param>
+    /// <returns>Null if the text is invalid, or the range ends before it starts.</returns>
+    public static UsagePeriod? Parse(string text, DateTimeOffset now)
+    {
+        var today = DateOnly.FromDateTime(now.UtcDateTime);
+        if (text.Length == 0) return MonthOf(today);
+        var ends = text.Split("..", 2);
+        if (ParseEnd(ends[0], today) is not { } from || ParseEnd(ends[^1], today) is not { } to) return null;
+        return from.First <= to.Last ? new(from.First, to.Last) : null;
+    }
+
+    public static DateOnly? DayOf(string text) =>
+        DateOnly.TryParseExact(text, DayFormat, CultureInfo.InvariantCulture, default, out var day) ? day : null;
+
+    public static string Format(DateOnly day) => day.ToString(DayFormat, CultureInfo.InvariantCulture);
+
+    public UsageHours HoursOf(QueueUsage usage)
+    {
+        var days = usage.Days.Where(day => DayOf(day.Date) is { } date && date >= First && date <= Last).ToList();
+        return new(usage.Metadata.Name,
+            Cpu: days.Sum(day => day.CpuMilliSeconds / 1000.0) / SecondsPerHour,
+            MemoryGiB: days.Sum(day => day.MemoryMiBSeconds / 1024.0) / SecondsPerHour,
+            Gpu: days.Sum(day => day.GpuMilliSeconds / 1000.0) / SecondsPerHour);
+    }
+
+    public override string ToString() => First == Last ? Format(First) : $"{Format(First)}..{Format(Last)}";
+
+    private static UsagePeriod? ParseEnd(string text, DateOnly today)
+    {
+        var day = text switch
+        {
+            "today" => today,
+            "yesterday" => today.AddDays(-1),
+            _ => DayOf(text),
+        };
+        if (day is { } only) return new(only, only);
+        return DayOf($"{text}-01") is { } first ? MonthOf(first) : null;
+    }
+
+    private static UsagePeriod MonthOf(DateOnly day)
+    {
+        var first = new DateOnly(day.Year, day.Month, 1);
+        var last = new DateOnly(day.Year, day.Month, DateTime.DaysInMonth(day.Year, day.Month));
+        return new(first, last);
+    }
+}

@@ -1,0 +1,179 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.QueueUsages;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+using ControlPlane.Client;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Platform;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Queues;
+
+namespace ControlPlane.Controllers.Scheduling.Accounting;
+
+/// <summary>Adds up what each queue's pods hold over time, and stores it in <see cref="QueueUsage"/> objects.</summary>
+/// <remarks>
+/// It lives for one leadership term. The loop samples, and one background task at a time writes the batches that the
+/// loop has closed.
+/// </remarks>
+internal sealed class UsageLedger(ControllerContext context)
+{
+    // A sample visits every queue, and a busy loop runs thousands of rounds a second.
+    private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
+
+    // Soon enough to see a first Job in the report.
+    private static readonly TimeSpan FirstWriteDelay = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan WriteInterval = TimeSpan.FromMinutes(5);
+
+    // A longer gap between two leaders is an outage or a restore, during which the pods may not have run.
+    private static readonly TimeSpan GapMax = 2 * WriteInterval;
+
+    private readonly Dictionary<string, Account> _accounts = [];
+    private TimeSpan? _sampledAt;
+    private TimeSpan _checkedAt;
+    private DateTimeOffset? _startedAt;
+    private Task _writing = Task.CompletedTask;
+
+    /// <summary>Completes when no write is in progress.</summary>
+    public Task WhenIdle() => _writing;
+
+    /// <summary>Accounts for the time since the last sample. Call it before applying the changes since then.</summary>
+    public void Sample(ClusterState state)
+    {
+        var uptime = context.Time.GetUptime();
+        var elapsed = uptime - (_sampledAt ??= uptime);
+        if (elapsed < SampleInterval) return;
+        _sampledAt = uptime;
+        var now = context.Time.GetUtcNow();
+        var isFirst = _startedAt is null;
+        _startedAt ??= now - elapsed;
+        foreach (var (queue, held) in HeldIn(state))
+        {
+            if (held == default) continue;
+            if (!_accounts.TryGetValue(queue.Name, out var account))
+            {
+                account = new(queue.Name) { DueAt = uptime + FirstWriteDelay, Inherited = isFirst ? held : default };
+                _accounts.Add(queue.Name, account);
+            }
+
+            account.Open ??= new DailyUsage();
+            account.Open.Add(held, now - elapsed, now);
+        }
+    }
+
+    /// <summary>Starts writing the accounts that are due. Below version level 6, they stay in memory.</summary>
+    public void Write(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (!_writing.IsCompleted || !state.StoredUsage.IsWritable || _sampledAt is not { } uptime) return;
+        if (uptime == _checkedAt) return;
+        _checkedAt = uptime;
+        var due = _accounts.Values.Where(account => account.DueAt <= uptime).ToList();
+        foreach (var account in due)
+        {
+            account.DueAt = uptime + WriteInterval;
+            // A batch whose write failed is sent again unchanged, since it may have been stored.
+            if (account.Closed is not null) continue;
+            account.Closed = account.Open;
+            account.Open = null;
+            if (account.Closed is null) _accounts.Remove(account.Queue);
+        }
+
+        _writing = WriteAsync(due, cancellationToken);
+    }
+
+    // The tree also counts what is held for offers and pending pods.
+    private static Dictionary<QueueNode, Amounts> HeldIn(ClusterState state)
+    {
+        var tree = state.Queues.Tree;
+        var held = tree.All.ToDictionary(queue => queue, queue => AmountsOf(resource => tree.UsageOf(queue, resource)));
+        var unused = state.InFlight(SchedulingPhase.Nominated).Select(pod => (pod.Queue.Node, pod.Class.Requests))
+            .Concat(state.Offers.All.Select(offer => (state.Offers.QueueOf(offer), offer.Requests)))
+            .Concat(state.Nominations.All.Select(task => ((QueueNode?)task.Queue, task.Size.Requests)));
+        foreach (var (leaf, requests) in unused)
+        {
+            var amounts = AmountsOf(resource => NodeTable.AmountOf(requests, resource));
+            for (var queue = leaf; queue is not null; queue = queue.Parent)
+            {
+                if (held.TryGetValue(queue, out var sum)) held[queue] = sum.Plus(amounts, -1);
+            }
+        }
+
+        return held;
+
+        Amounts AmountsOf(Func<int, Int128> amountOf)
+        {
+            var sum = default(Amounts);
+            foreach (var resource in tree.Resources) sum = sum.Plus(UnitOf(resource), (double)amountOf(resource));
+            return sum;
+        }
+
+        Amounts UnitOf(int resource) => state.Nodes.ResourceName(state.Nodes.RegularOf(resource)) switch
+        {
+            "cpu" => new(1, 0, 0),
+            "memory" => new(0, 1.0 / (1 << 20), 0),
+            NodeTable.GpuName => new(0, 0, 1),
+            _ => default,
+        };
+    }
+
+    private async Task WriteAsync(List<Account> due, CancellationToken cancellationToken)
+    {
+        foreach (var account in due)
+        {
+            if (account.Closed is not { } batch) continue;
+            try
+            {
+                await StoreAsync(account, batch, cancellationToken);
+                account.Closed = null;
+            }
+            catch (ApiException rejection)
+            {
+                context.Logger.Rejected(
+                    ClusterState.SchedulerName, $"the usage of queue {account.Queue}", rejection.Status.Message);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                return;
+            }
+        }
+    }
+
+    private async Task StoreAsync(Account account, DailyUsage batch, CancellationToken cancellationToken)
+    {
+        var key = new ResourceKey(QueueUsage.Resource, null, account.Queue);
+        var stored = await context.Client.FindAsync<QueueUsage>(key, cancellationToken);
+        if (stored?.UpdateTime?.ToUnixTimeSeconds() == batch.End.ToUnixTimeSeconds()) return;
+
+        // The previous leader's last minutes were not stored. They are estimated from what this one found running.
+        var gap = new DailyUsage();
+        if (stored?.UpdateTime is { } last && _startedAt is { } start && start - last <= GapMax)
+        {
+            gap.Add(account.Inherited, last, start);
+        }
+
+        var usage = stored ?? new QueueUsage { Metadata = new ObjectMeta { Name = account.Queue } };
+        usage = usage with { UpdateTime = batch.End, Days = batch.AddedTo(gap.AddedTo(usage.Days)) };
+        var body = PlanExecutor.Encode(KindJson.ToDocument(usage));
+        var query = new WriteQuery(ClusterState.SchedulerName);
+        if (stored is null) await context.Client.CreateAsync(key.Resource, null, body, query, cancellationToken);
+        else await context.Client.UpdateAsync(key, null, body, query, cancellationToken);
+    }
+
+    private sealed class Account(string queue)
+    {
+        public string Queue => queue;
+
+        /// <summary>The uptime of its next write.</summary>
+        public TimeSpan DueAt { get; set; }
+
+        /// <summary>What the queue held when the term started.</summary>
+        public Amounts Inherited { get; init; }
+
+        /// <summary>What the loop adds to, or null.</summary>
+        public DailyUsage? Open { get; set; }
+
+        /// <summary>What the writer has yet to store, or null.</summary>
+        public DailyUsage? Closed { get; set; }
+    }
+}

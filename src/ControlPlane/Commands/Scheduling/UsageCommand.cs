@@ -1,0 +1,108 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.QueueUsages;
+using ControlPlane.Cli;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Commands.Scheduling;
+
+/// <summary><c>controlplane usage</c>: what each queue's pods have requested over time.</summary>
+internal static class UsageCommand
+{
+    private const string WhyNone = "Usage is stored every five minutes, for pods with requests. An upgraded cluster "
+        + "needs `controlplane feature enable version-level-6`.";
+
+    public static Command Create(Terminal terminal)
+    {
+        var names = new Argument<string[]>("QUEUE")
+        {
+            Description = "Queues to show (default: all).",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var periodOption = new Option<string?>("--period")
+        {
+            Description = $"In UTC: {UsagePeriod.Syntax}. By default, this month",
+            HelpName = "PERIOD",
+        };
+        var command = new CommandWithExamples("usage",
+            "Show the CPU-, memory- and GPU-hours of each queue. They count requests, and include child queues.", """
+            controlplane usage
+            controlplane usage research --period yesterday
+            controlplane usage --period 2026-01..2026-03 -o json
+            """)
+        {
+            names, periodOption,
+        };
+        var json = JsonOutput.AddTo(command);
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var text = parsed.GetValue(periodOption) ?? "";
+            var period = UsagePeriod.Parse(text, TimeProvider.System.GetUtcNow())
+                ?? throw new InputException($"--period: \"{text}\" is not a period; use {UsagePeriod.Syntax}");
+            using var cluster = options.Connect(parsed, terminal);
+            var usages = await ReadAsync(cluster.Client, parsed.GetValue(names) ?? [], cancellationToken);
+            var rows = usages.ConvertAll(period.HoursOf);
+            if (rows.Count == 0) terminal.Error.WriteLine($"No usage found. {WhyNone}");
+            if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonOf(period, rows));
+            else if (rows.Count > 0) Print(terminal, period, rows);
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static async Task<List<QueueUsage>> ReadAsync(
+        IResourceClient client, string[] names, CancellationToken cancellationToken)
+    {
+        if (names.Length == 0) return await ListAsync(client, cancellationToken);
+        var found = new List<QueueUsage>();
+        foreach (var name in names.Distinct())
+        {
+            found.Add(await client.FindAsync<QueueUsage>(null, name, cancellationToken)
+                ?? throw new UserException($"no usage found for queue \"{name}\"; check its name. {WhyNone}"));
+        }
+
+        return found;
+    }
+
+    private static async Task<List<QueueUsage>> ListAsync(IResourceClient client, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await client.ListAsync<QueueUsage>(ListQuery.All, cancellationToken);
+        }
+        catch (ApiException absent) when (absent.Status.Code == 404)
+        {
+            throw new UserException("the server records no usage; upgrade the servers to 0.5");
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            throw new UserException($"{denied.Message}; name the queues that you may read: controlplane usage QUEUE");
+        }
+    }
+
+    private static void Print(Terminal terminal, UsagePeriod period, List<UsageHours> usages)
+    {
+        List<string[]> rows = [["QUEUE", "PERIOD", "CPU-HOURS", "GIB-HOURS", "GPU-HOURS"]];
+        foreach (var hours in usages)
+        {
+            rows.Add([hours.Queue, $"{period}", $"{hours.Cpu:0.00}", $"{hours.MemoryGiB:0.00}", $"{hours.Gpu:0.00}"]);
+        }
+
+        new TablePrinter(terminal.Out).Print(rows);
+    }
+
+    private static JsonObject JsonOf(UsagePeriod period, List<UsageHours> usages) =>
+        JsonOutput.ListOf(usages.Select(hours => new JsonObject
+        {
+            ["queue"] = hours.Queue,
+            ["from"] = UsagePeriod.Format(period.First),
+            ["to"] = UsagePeriod.Format(period.Last),
+            ["cpuHours"] = Math.Round(hours.Cpu, 6),
+            ["memoryGiBHours"] = Math.Round(hours.MemoryGiB, 6),
+            ["gpuHours"] = Math.Round(hours.Gpu, 6),
+        }));
+}
