@@ -203,6 +203,7 @@ public sealed class AgentHost : IAsyncDisposable
         Status = new(options.DataDirectory, options.Client, options.Time)
         {
             Volumes = () => _parts.ExternalVolumes?.Usage(),
+            Network = _parts.Network,
         },
         Time = options.Time,
         Random = options.Random,

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Streams;
@@ -18,6 +19,8 @@ internal sealed record AgentParts(
     public VolumeDirectories? Volumes { get; init; }
 
     public ExternalVolumes? ExternalVolumes { get; init; }
+
+    public HostNetworking? Network { get; init; }
 
     public Func<NodePressure> Pressure { get; init; } = () => default;
 

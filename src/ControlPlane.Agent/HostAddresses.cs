@@ -29,7 +29,7 @@ public static class HostAddresses
     public static async Task<bool> ReachesAsync(Node node, CancellationToken cancellationToken)
     {
         // Without the route, the ping would leave through the default gateway.
-        return ApiAddresses.Range(node.Spec.PodCIDR)?.BaseAddress is { } peer && TunnelProbe.Peers().Contains(peer)
-            && await TunnelProbe.PingAsync(peer, cancellationToken);
+        return ApiAddresses.Range(node.Spec.PodCIDR) is { } peer && NodeTunnel.RoutedRanges().Contains(peer)
+            && await TunnelProbe.PingAsync(peer.BaseAddress, TunnelProbe.FullPayload(), cancellationToken);
     }
 }

@@ -45,6 +45,7 @@ internal sealed class HostAgentBuilder(
 
     public AgentParts Build(DeadlineQueue deadlines)
     {
+        TenantDirectories.Protect(_data);
         var identity = CreateIdentity();
         var host = AddHostServices(identity);
         var runtime = components.Add(CreateRuntime(host));
@@ -62,6 +63,7 @@ internal sealed class HostAgentBuilder(
         {
             Volumes = new VolumeDirectories(_data),
             ExternalVolumes = host.Volumes,
+            Network = host.Network,
             Pressure = () => NodePressure.Of(_data) with
             {
                 Limitations = runtime.Limitations,

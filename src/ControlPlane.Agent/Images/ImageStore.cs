@@ -30,6 +30,9 @@ internal sealed class ImageStore(string data, TimeProvider time)
 
     private const int DirectoryNameLength = 16;
 
+    // Layers have tenants' source code, and setuid files.
+    private const UnixFileMode RootMode = AtomicFile.OwnerOnly | UnixFileMode.UserExecute;
+
     // The kubelet's minimum age for garbage collection: a freshly pulled image is about to be used.
     private static readonly TimeSpan MinimumAge = TimeSpan.FromMinutes(2);
 
@@ -50,8 +53,9 @@ internal sealed class ImageStore(string data, TimeProvider time)
     public bool UseTmpfsOnOverlay()
     {
         if (!IsOn(Path.GetDirectoryName(_root)!, "overlay")) return false;
-        Directory.CreateDirectory(_root);
+        CreateRoot();
         if (IsOn(_root, "overlay") && All().Count == 0) Tmpfs.Mount(_root, null);
+        File.SetUnixFileMode(_root, RootMode);
         return true;
     }
 
@@ -60,6 +64,8 @@ internal sealed class ImageStore(string data, TimeProvider time)
     {
         if (Directory.Exists(_root) && IsOn(_root, "tmpfs")) Tmpfs.Unmount(_root);
     }
+
+    private void CreateRoot() => Directory.CreateDirectory(_root, RootMode);
 
     private static bool IsOn(string directory, string fileSystem) =>
         new DriveInfo(directory).DriveFormat.StartsWith(fileSystem, StringComparison.Ordinal);
@@ -82,6 +88,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// <summary>Creates a file in the staging directory that is deleted on close.</summary>
     public FileStream CreateTemporaryFile()
     {
+        CreateRoot();
         Directory.CreateDirectory(Incoming);
         return new(Path.Combine(Incoming, $"{Guid.NewGuid():n}"), FileMode.CreateNew, FileAccess.ReadWrite,
             FileShare.None, 1, FileOptions.DeleteOnClose);
@@ -111,6 +118,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     {
         var contents = config.Layers.ToImmutableArray();
         var directories = DirectoriesOf(name, contents);
+        CreateRoot();
         Directory.CreateDirectory(Layers);
         Directory.CreateDirectory(Names);
         Directory.CreateDirectory(Incoming);
@@ -208,7 +216,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// <summary>Keeps an agent that starts from deleting what this process stages, until it is disposed.</summary>
     public IDisposable ReserveStaging()
     {
-        Directory.CreateDirectory(_root);
+        CreateRoot();
         return DirectoryFlock.Use(_root);
     }
 

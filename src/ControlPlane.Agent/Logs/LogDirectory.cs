@@ -127,7 +127,7 @@ internal sealed record LogDirectory(string Data, string Root)
     {
         foreach (var path in (string[])[Pods, Containers]) Directory.CreateDirectory(path).UnixFileMode = OwnerOnly;
         if (Find(Data) == this) return;
-        Directory.CreateDirectory(Ledger);
+        Directory.CreateDirectory(Ledger, OwnerOnly);
         AtomicFile.Write($"{Ledger}/root", Root, AtomicFile.OwnerOnly, Durability.PowerLoss);
     }
 }

@@ -30,6 +30,7 @@ internal sealed class HostNetworking(
 
     private readonly PodNetworks _networks = new();
     private readonly NftablesRules _rules = new(Path.GetFullPath(data), time, logger);
+    private readonly PodLinks _links = new();
     private readonly HostFirewall _firewall = new();
     private readonly NodeTunnel _tunnel = new(nodeAddress);
     private readonly DnsResolver _resolver = new(DnsResolver.HostServers, time);
@@ -37,6 +38,8 @@ internal sealed class HostNetworking(
     private readonly NetworkCache _cache = new(data);
     private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
     private bool _isRestored;
+    private bool _hasTunnel;
+    private bool _needsForwarding;
     private DnsServer? _dnsServer;
     private string? _warning;
     private readonly string _rangeFile = Path.Combine(data, "pod-range");
@@ -55,6 +58,20 @@ internal sealed class HostNetworking(
 
     public PolicyEnforcer Policies => LazyInitializer.EnsureInitialized(
         ref field, () => new(Path.GetFullPath(data), name, Budgets, () => SavedPodCidr(data), time));
+
+    public TunnelSenders Senders =>
+        LazyInitializer.EnsureInitialized(ref field, () => new(NodeAddress, _rules, _cache, time));
+
+    /// <summary>Each restores what another tool has removed, and returns whether it had to. Guards go first.</summary>
+    public IReadOnlyList<(string Subject, Func<bool> Repair)> Repairs =>
+    [
+        ("the NetworkPolicy rules", Policies.Repair),
+        ("the rules for Services, DNS and the tunnel", _rules.Repair),
+        ("the tunnel and its routes", _tunnel.Repair),
+        ("the links and routes of pods",
+            () => _range is { } range && _links.Repair(range, _tunnel.PodMtu, _rules.Warning is null)),
+        ("net.ipv4.ip_forward", () => _needsForwarding && EnableIpForwarding()),
+    ];
 
     private HostPortRules HostPorts => LazyInitializer.EnsureInitialized(ref field, () => new(Budgets, _cache));
 
@@ -76,6 +93,28 @@ internal sealed class HostNetworking(
 
     // Omits the budgets of policies, which concern only their own namespaces.
     private string? PodWarning => Join(_warning ?? _rules.Warning, _firewall.Warning, Policies.Warning);
+
+    /// <summary>Adopts the tunnel of an earlier agent, which needs its guard even if no pod is left.</summary>
+    public void Start()
+    {
+        ApplyClusterPods();
+        if (!NodeTunnel.Exists || _cache.Nodes is not { } nodes || _networks.UnsupportedReason is not null) return;
+
+        // If this node is alone, as in `dev`, a link with routes is that of another cluster's agent.
+        _hasTunnel = nodes.Count > 1 || NodeTunnel.RoutedRanges().Count == 0;
+        RequireRoutes();
+        try
+        {
+            ApplyNodes(nodes, isAdopted: true);
+        }
+        catch (IOException)
+        {
+            // The same failure occurs with live data and is logged then.
+        }
+    }
+
+    public async Task<TunnelReport> ProbeAsync(CancellationToken cancellationToken) =>
+        await TunnelProbe.RunAsync(_tunnel, cancellationToken) with { DroppedSenders = Senders.Dropped };
 
     /// <summary>Creates what <see cref="PeerMonitor"/> needs.</summary>
     public IPeerTraffic NewPeerTraffic() => new TunnelTraffic(_tunnel, _rules, time);
@@ -128,7 +167,7 @@ internal sealed class HostNetworking(
     public void SetNodes(IReadOnlyList<Node> nodes)
     {
         _cache.Save(nodes);
-        if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, NodeAddress, range, _cluster));
+        ApplyNodes(nodes, isAdopted: false);
     }
 
     /// <summary>Applies the cluster's address ranges, as read from the API.</summary>
@@ -165,7 +204,8 @@ internal sealed class HostNetworking(
         if (pod.Spec.HostNetwork == true) return null;
         if (_networks.UnsupportedReason is null && _range is { } range)
         {
-            var network = PodNetworks.Find(directory) ?? _networks.Create(directory, range);
+            var network = PodNetworks.Find(directory) ?? _networks.Create(directory, range, _tunnel.PodMtu());
+            _links.Add(network);
             return Connect(pod, container, network, PodNetworks.LinkOf(directory), isFirst);
         }
 
@@ -247,7 +287,13 @@ internal sealed class HostNetworking(
     {
         if (_range is not { } range || network is null && !UsesClusterDnsOnHost(pod)) return;
         Restore(range);
-        if (network is not null) Policies.AddPod(pod, network.Address, isAdopted: true);
+        if (network is not null)
+        {
+            Policies.AddPod(pod, network.Address, isAdopted: true);
+            _links.Add(network);
+        }
+
+        _needsForwarding = true;
         _rules.Adopt("names", range, EnsureDnsServer(range));
         _rules.Adopt(pod.Metadata.Uid, range,
             network is null ? [] : HostPorts.Add(pod, network.Address, isAdopted: true, out _));
@@ -257,6 +303,7 @@ internal sealed class HostNetworking(
     /// <summary>Tears down the network of a terminated pod and releases its address.</summary>
     public void TearDownPod(Pod pod, string directory)
     {
+        _links.Remove(directory);
         PodNetworks.Remove(directory);
         Policies.RemovePod(pod);
         HostPorts.Remove(pod);
@@ -267,9 +314,9 @@ internal sealed class HostNetworking(
     public void Clear()
     {
         Policies.Clear();
+        _tunnel.Clear();
         _rules.Clear();
         _firewall.Close();
-        _tunnel.Clear();
     }
 
     public async ValueTask DisposeAsync()
@@ -300,12 +347,27 @@ internal sealed class HostNetworking(
                 }
 
                 _rules.Adopt("load-balancers", range, [.. _cache.LoadBalancers]);
-                if (_cache.Nodes is { } nodes) SetNodes(nodes);
+                if (!_hasTunnel && _cache.Nodes is { } nodes) ApplyNodes(nodes, isAdopted: false);
             }
             catch (NetlinkException)
             {
                 // The same failure occurs with live data and is logged then.
             }
+        }
+    }
+
+    private void ApplyNodes(IReadOnlyList<Node> nodes, bool isAdopted)
+    {
+        lock (_starting)
+        {
+            if (_range is not { } range) return;
+            var peers = NodeTunnel.PeersOf(nodes, NodeAddress, range, _cluster);
+
+            // A single-node cluster gets no tunnel.
+            if (peers.Count == 0 && !_hasTunnel) return;
+            _hasTunnel = true;
+            Senders.Set(range, peers, isAdopted);
+            _tunnel.Set(range, peers);
         }
     }
 
@@ -363,9 +425,13 @@ internal sealed class HostNetworking(
     private static string? Join(params string?[] warnings) =>
         string.Join(' ', warnings.OfType<string>()) is { Length: > 0 } joined ? joined : null;
 
-    private static void EnableIpForwarding()
+    /// <returns>Whether it was off.</returns>
+    private bool EnableIpForwarding()
     {
-        if (File.ReadAllText(Forwarding).Trim() == "0") File.WriteAllText(Forwarding, "1");
+        var isOff = File.ReadAllText(Forwarding).Trim() == "0";
+        if (isOff) File.WriteAllText(Forwarding, "1");
+        _needsForwarding = true;
+        return isOff;
     }
 
     private static bool UsesClusterDnsOnHost(Pod pod) =>

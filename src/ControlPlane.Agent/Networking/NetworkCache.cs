@@ -71,6 +71,14 @@ internal sealed class NetworkCache(string data)
         set => WriteMap("port-owners", value, owner => owner);
     }
 
+    /// <summary>The other address from which a node sends tunnel packets, by its node address.</summary>
+    public Dictionary<IPAddress, IPAddress> TunnelAliases
+    {
+        get => CacheFile.Read(PathOf("tunnel-aliases"), json => json.AsObject()
+            .ToDictionary(entry => IPAddress.Parse(entry.Key), entry => IPAddress.Parse(entry.Value.Text()))) ?? [];
+        set => WriteMap("tunnel-aliases", value.ToDictionary(one => $"{one.Key}", one => $"{one.Value}"), text => text);
+    }
+
     /// <summary>Returns a budget's <see cref="SharedBudget.Granted"/>.</summary>
     public IReadOnlyDictionary<string, long> GrantsOf(string budget) =>
         ReadMap($"{budget}-grants", value => value.Number() ?? 0);

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
@@ -24,15 +25,32 @@ internal sealed class NetworkController(
     // Debounces updates, since a rollout changes a Service's endpoints one by one.
     private static readonly TimeSpan DebounceInterval = TimeSpan.FromMilliseconds(50);
 
-    // Pods lose connectivity for up to this long after a firewall is enabled. A check costs a few netlink queries.
-    private static readonly TimeSpan FirewallInterval = TimeSpan.FromSeconds(5);
+    // Rules are missing for up to this long after a firewall is reloaded. A check costs some netlink queries.
+    private static readonly TimeSpan RepairInterval = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan RangesTimeout = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
 
+    private readonly EventRecorder _events = new(client, time, logger, network.NodeName);
+    private readonly Dictionary<string, string> _repairErrors = [];
+    private volatile Node? _node;
+
     // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
+
+    public void Start()
+    {
+        tasks.Run("firewall-sync", RepairLoopAsync);
+        tasks.Run("tunnel-senders", async stopping =>
+        {
+            await network.WhenRouted.WaitAsync(stopping);
+            using var timer = new PeriodicTimer(RepairInterval, time);
+            while (await timer.WaitForNextTickAsync(stopping)) await network.Senders.CheckAsync(stopping);
+        });
+    }
+
+    public void OnNodeChanged(Node node) => _node = node;
 
     /// <summary>Reads the cluster's address ranges, which new pods need, and then starts the sync loops.</summary>
     public async Task ServeAsync(CancellationToken stopping)
@@ -73,10 +91,8 @@ internal sealed class NetworkController(
     // When the loops stop, rules and routes stay for the pods that keep running.
     private void StartLoops()
     {
-        var events = new EventRecorder(client, time, logger, network.NodeName);
-        NetworkWarnings WarningsOf(string component) => new(events, component, network.NodeName);
-        tasks.Run("network-events", events.RunAsync);
-        tasks.Run("firewall-sync", SyncFirewallLoopAsync);
+        NetworkWarnings WarningsOf(string component) => new(_events, component, network.NodeName);
+        tasks.Run("network-events", _events.RunAsync);
         tasks.Run("peer-monitor", async stopping =>
         {
             await network.WhenUsed.WaitAsync(stopping);
@@ -150,15 +166,35 @@ internal sealed class NetworkController(
         }
     }
 
-    private async Task SyncFirewallLoopAsync(CancellationToken cancellationToken)
+    private async Task RepairLoopAsync(CancellationToken cancellationToken)
     {
         await network.WhenRouted.WaitAsync(cancellationToken);
-        using var timer = new PeriodicTimer(FirewallInterval, time);
-        do
+        network.SyncFirewall();
+        using var timer = new PeriodicTimer(RepairInterval, time);
+        while (await timer.WaitForNextTickAsync(cancellationToken))
         {
+            foreach (var (subject, repair) in network.Repairs) Repair(subject, repair);
             network.SyncFirewall();
         }
-        while (await timer.WaitForNextTickAsync(cancellationToken));
+    }
+
+    private void Repair(string subject, Func<bool> repair)
+    {
+        try
+        {
+            if (!repair()) return;
+            _repairErrors.Remove(subject);
+            var message = $"restored {subject} after another tool's change, such as a reload of the firewall";
+            logger.LogWarning("{Message}", message);
+            if (_node is not { } node) return;
+            _events.Record("pod-network", Plan.EventOnCreate(node, "Warning", "NetworkRestored", message));
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            if (_repairErrors.GetValueOrDefault(subject) == failure.Message) return;
+            _repairErrors[subject] = failure.Message;
+            logger.LogWarning("cannot restore {Subject}: {Reason}; retrying", subject, failure.Message);
+        }
     }
 
     /// <returns>False if a retry can help.</returns>

@@ -42,11 +42,13 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     private bool _isClosed;
     private bool _hasNftables;
     private UserspaceProxy? _proxies;
+    private TunnelGuard? _guard;
+    private TableCanary? _canary;
 
     /// <summary>A description of the limitations of the userspace fallback, or null if nftables works.</summary>
     public string? Warning => _proxies is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
         + "outside the cluster. The agent proxies Service traffic in userspace, which is slower and pauses while "
-        + $"it restarts. {_proxies.Error}").TrimEnd();
+        + $"it restarts. The tunnel accepts any sender, so firewall UDP port 4789. {_proxies.Error}").TrimEnd();
 
     /// <summary>Returns the table name for an agent's data directory.</summary>
     public static string TableOf(string data) =>
@@ -88,6 +90,46 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
             _written ??= range;
             // Userspace proxies died with the previous agent, and a table written since then lacks this owner's rules.
             if (File.Exists(_proxyMarkerFile) || _applied is not null && !forwards.IsEmpty) Write(range);
+        }
+    }
+
+    /// <summary>Sets the rules that protect the tunnel. Rewrites the table only if they changed.</summary>
+    /// <param name="isAdopted">Leaves the existing table, as <see cref="Adopt"/> does.</param>
+    /// <exception cref="NetlinkException">The update failed and the table is unchanged.</exception>
+    public void SetGuard(IPNetwork range, TunnelGuard guard, bool isAdopted)
+    {
+        lock (_lock)
+        {
+            if (_isClosed || _applied is not null && _written == range && guard.IsSameAs(_guard)) return;
+            _guard = guard;
+            _written = null;
+            if (!isAdopted || _applied is not null) Write(range);
+            _written = range;
+        }
+    }
+
+    /// <summary>Returns the addresses in one of the sets that the tunnel's guard fills.</summary>
+    public List<IPAddress> ReadGuardSet(string set)
+    {
+        lock (_lock)
+        {
+            if (_guard is null || !_hasNftables) return [];
+            using var socket = NetlinkSocket.ForNetfilter();
+            return NftablesQueries.Keys(socket, _table, set).ConvertAll(key => new IPAddress(key));
+        }
+    }
+
+    /// <summary>Rewrites the table if another tool has removed it, and returns whether it did.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public bool Repair()
+    {
+        lock (_lock)
+        {
+            if (_isClosed || _proxies is not null || _written is not { } range) return false;
+            var canary = _canary ?? TableCanary.OfChain(_table, _guard is null ? "guard" : TunnelGuard.Chain);
+            if (canary.IsIntact()) return false;
+            Write(range);
+            return true;
         }
     }
 
@@ -293,7 +335,10 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
             foreach (var pods in _clusterPodCidrs) rule.RequireDestination(pods, isIn: false);
             rule.Masquerade();
         });
+        _guard?.AddTo(batch, range, _clusterPodCidrs);
+        var canary = batch.AddCanary();
         batch.Commit();
+        _canary = canary;
     }
 
     private static void AddDnatRules(NftablesBatch batch, IReadOnlyList<DnatRule> forwards)

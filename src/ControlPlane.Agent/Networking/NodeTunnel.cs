@@ -16,27 +16,49 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
 {
     public const string Link = "controlplane0";
     public const int Port = 4789;
-
-    private const int NetworkId = 244;
+    public const byte NetworkId = 244;
 
     // The encapsulation overhead: Ethernet, IP, UDP and VXLAN headers.
     private const int HeaderBytes = 50;
 
     private readonly Lock _lock = new();
     private Dictionary<IPNetwork, IPAddress> _peers = [];
+    private IPNetwork? _own;
     private bool _isClosed;
 
-    /// <summary>
-    /// Returns the pod MTU: the smallest MTU of the interfaces that have a gateway, minus the VXLAN overhead.
-    /// </summary>
-    public static int PodMtu()
+    public static bool Exists => NetworkSyscalls.FindLink(Link) != 0;
+
+    /// <summary>The address of each other node, by its pod CIDR.</summary>
+    public IReadOnlyDictionary<IPNetwork, IPAddress> Peers => _peers;
+
+    /// <summary>Returns the smallest MTU of the link with the node's address and of those with a gateway.</summary>
+    public int UnderlayMtu()
     {
         const int defaultMtu = 1500;
+        using var socket = NetlinkSocket.ForRoutes();
         return HostLinks.All()
-            .Where(link => link.OperationalStatus == OperationalStatus.Up && link.Name != Link
-                && link.GetIPProperties().GatewayAddresses.Count > 0)
-            .Select(link => link.GetIPProperties().GetIPv4Properties().Mtu)
-            .Where(size => size > 0).DefaultIfEmpty(defaultMtu).Min() - HeaderBytes;
+            .Where(link => link.OperationalStatus != OperationalStatus.Down && link.Name != Link
+                && link.NetworkInterfaceType != NetworkInterfaceType.Loopback)
+            .Where(link => link.GetIPProperties().GatewayAddresses.Count > 0
+                || link.GetIPProperties().UnicastAddresses.Any(own => own.Address.Equals(nodeAddress)))
+            .Select(link => socket.MtuOf(link.Name))
+            .Where(size => size > 0).DefaultIfEmpty(defaultMtu).Min();
+    }
+
+    public int PodMtu() => UnderlayMtu() - HeaderBytes;
+
+    /// <summary>Returns an address if this host can send from it to others, and otherwise null.</summary>
+    public static IPAddress? OnLink(IPAddress address)
+    {
+        using var socket = NetlinkSocket.ForRoutes();
+        return !IPAddress.IsLoopback(address) && socket.ListAddresses().Contains(address) ? address : null;
+    }
+
+    /// <summary>Returns the pod CIDRs that the kernel routes through the tunnel.</summary>
+    public static List<IPNetwork> RoutedRanges()
+    {
+        using var socket = NetlinkSocket.ForRoutes();
+        return [.. socket.ListRoutes()[NetworkSyscalls.FindLink(Link)]];
     }
 
     /// <summary>Maps the pod CIDRs of other nodes to their node addresses.</summary>
@@ -63,40 +85,40 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
         return peers;
     }
 
-    /// <summary>Updates the routes. A single-node cluster gets no tunnel.</summary>
+    /// <summary>Updates the link and its routes.</summary>
     /// <param name="own">This node's pod CIDR.</param>
     /// <exception cref="NetlinkException">The update failed.</exception>
     public void Set(IPNetwork own, Dictionary<IPNetwork, IPAddress> peers)
     {
         lock (_lock)
         {
-            if (_isClosed || peers.Count + _peers.Count == 0) return;
+            if (_isClosed) return;
+            var isFirst = _own is null;
+            _own = own;
+            _peers = peers;
             using var socket = NetlinkSocket.ForRoutes();
-            if (NetworkSyscalls.FindLink(Link) == 0)
-            {
-                socket.AddVxlan(Link, MacAddressOf(nodeAddress), NetworkId, Port, PodMtu());
-                socket.Send();
-                _peers = [];
-            }
-
+            SetVxlan(socket, isFirst);
             var link = NetworkSyscalls.FindLink(Link);
-
-            // The node's address may have changed since an earlier agent created the link.
-            if (_peers.Count == 0) socket.SetLinkAddress(link, MacAddressOf(nodeAddress));
+            socket.SetMtu(link, PodMtu());
             socket.SetUp(link);
 
             // The source address for the host's own packets, so that replies also use the tunnel.
             socket.AddAddress(link, own.BaseAddress);
-            foreach (var (range, address) in peers)
-            {
-                socket.AddFdbEntry(link, MacAddressOf(address), address);
-                socket.AddNeighbor(link, range.BaseAddress, MacAddressOf(address));
-                socket.AddRangeRoute(range, link);
-            }
-
-            foreach (var gone in _peers.Keys.Except(peers.Keys)) socket.RemoveRangeRoute(gone, link);
-            _peers = peers;
+            foreach (var range in peers.Keys) socket.AddRangeRoute(range, link);
+            foreach (var gone in RoutedRanges().Except(peers.Keys)) socket.RemoveRangeRoute(gone, link);
             socket.Send();
+        }
+    }
+
+    /// <summary>Restores what another tool has removed, and returns whether anything was missing.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public bool Repair()
+    {
+        lock (_lock)
+        {
+            if (_isClosed || _peers.Count == 0 || _own is not { } own || IsIntact()) return false;
+            Set(own, _peers);
+            return true;
         }
     }
 
@@ -112,11 +134,43 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
         lock (_lock)
         {
             _isClosed = true;
-            if (_peers.Count == 0 || NetworkSyscalls.FindLink(Link) == 0) return;
+            if (_own is null || !Exists) return;
             using var socket = NetlinkSocket.ForRoutes();
             socket.RemoveLink(Link);
             socket.Send();
         }
+    }
+
+    // A link that goes down, or loses its address, also loses its routes.
+    private bool IsIntact()
+    {
+        using var socket = NetlinkSocket.ForRoutes();
+        var link = NetworkSyscalls.FindLink(Link);
+        if (_peers.Keys.Except(socket.ListRoutes()[link]).Any()) return false;
+        return socket.ListNeighbors(link, isFdb: true).IsSupersetOf(_peers.Values)
+            && socket.ListNeighbors(link, isFdb: false).IsSupersetOf(_peers.Keys.Select(range => range.BaseAddress));
+    }
+
+    private void SetVxlan(NetlinkSocket socket, bool isFirst)
+    {
+        if (!Exists)
+        {
+            socket.AddVxlan(Link, MacAddressOf(nodeAddress), NetworkId, Port, PodMtu());
+            socket.Send();
+        }
+
+        // The node's address may have changed since an earlier agent created the link.
+        var link = NetworkSyscalls.FindLink(Link);
+        if (isFirst) socket.SetLinkAddress(link, MacAddressOf(nodeAddress));
+        socket.SetVxlanSource(link, OnLink(nodeAddress) ?? IPAddress.Any);
+        socket.SetUp(link);
+        foreach (var (range, address) in _peers)
+        {
+            socket.AddFdbEntry(link, MacAddressOf(address), address);
+            socket.AddNeighbor(link, range.BaseAddress, MacAddressOf(address));
+        }
+
+        socket.Send();
     }
 
     // The MAC address is derived from the node's IP address, so nodes need not exchange it.

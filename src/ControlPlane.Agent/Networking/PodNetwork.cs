@@ -36,7 +36,12 @@ internal sealed record PodNetwork(IPAddress Address, string File)
     /// Creates a TCP socket in the pod's namespace, from which the pod's loopback ports are reachable.
     /// </summary>
     /// <exception cref="IOException">The pod has terminated.</exception>
-    public Socket OpenSocket() => NetworkThread.Run(() =>
+    public Socket OpenSocket() =>
+        Inside(() => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
+
+    /// <summary>Runs a function in the pod's namespace.</summary>
+    /// <exception cref="IOException">The pod has terminated.</exception>
+    public T Inside<T>(Func<T> work) => NetworkThread.Run(() =>
     {
         var network = FileSyscalls.Open(File, Native.OpenReadOnly);
         if (network < 0)
@@ -51,6 +56,6 @@ internal sealed record PodNetwork(IPAddress Address, string File)
             throw new IOException($"join the pod's network namespace: {FileSyscalls.ErrorMessage(entered)}");
         }
 
-        return new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        return work();
     });
 }

@@ -27,7 +27,6 @@ internal sealed class PodNetworks
     private static readonly byte[] GatewayMac = [0xee, 0xee, 0xee, 0xee, 0xee, 0xee];
 
     private readonly Lazy<string?> _unsupportedReason = new(ProbeSupport);
-    private readonly Lazy<int> _mtu = new(NodeTunnel.PodMtu);
     private uint _last;
 
     /// <summary>The reason why this host cannot create pod networks, or null if it can.</summary>
@@ -56,46 +55,20 @@ internal sealed class PodNetworks
     /// The node's pod CIDR. The first and last addresses are skipped, as is any that already has a host route.
     /// </param>
     /// <exception cref="IOException">The setup failed, or no address is free.</exception>
-    public PodNetwork Create(string directory, IPNetwork range)
+    public PodNetwork Create(string directory, IPNetwork range, int mtu = 1450)
     {
         var former = AddressIn(directory);
         Remove(directory);
         Directory.CreateDirectory(directory);
         var file = Path.Combine(directory, NetworkFile);
         File.WriteAllBytes(file, []);
-        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(directory));
-        byte[] mac = [0x0a, 0x58, .. hash[..4]];
         try
         {
             using var podSocket = NetworkThread.Run(() => CreateNamespace(file));
             using var hostSocket = NetlinkSocket.ForRoutes();
-            var network = FileSyscalls.Open(file, Native.OpenReadOnly);
-            try
-            {
-                hostSocket.AddVethPair(LinkOf(directory), GatewayMac, network, mac, _mtu.Value);
-                hostSocket.Send();
-            }
-            finally
-            {
-                _ = Native.Close(network);
-            }
-
-            var link = NetworkSyscalls.FindLink(LinkOf(directory));
-            hostSocket.SetUp(link);
-
-            // The source address for traffic from the host to the pod. An offline host has no other.
-            hostSocket.AddAddress(link, range.BaseAddress);
-            hostSocket.Send();
+            var link = EnsureLink(hostSocket, directory, range, mtu);
             var address = AllocateAddress(hostSocket, link, range, former);
-            hostSocket.AddNeighbor(link, address, mac);
-            hostSocket.Send();
-            podSocket.SetUp(RouteMessages.LoopbackLink);
-            podSocket.SetUp(RouteMessages.PodLink);
-            podSocket.AddAddress(RouteMessages.PodLink, address);
-            podSocket.AddNeighbor(RouteMessages.PodLink, Gateway, GatewayMac);
-            podSocket.AddRoute(Gateway, RouteMessages.PodLink);
-            podSocket.AddDefaultRoute(Gateway, RouteMessages.PodLink);
-            podSocket.Send();
+            Configure(hostSocket, podSocket, directory, address);
             File.WriteAllText(Path.Combine(directory, AddressFile), address.ToString());
             return new(address, file);
         }
@@ -104,6 +77,18 @@ internal sealed class PodNetworks
             Remove(directory);
             throw;
         }
+    }
+
+    /// <summary>Restores a running pod's veth pair and routes.</summary>
+    /// <exception cref="IOException">The setup failed, or another pod has got the address.</exception>
+    public static void Repair(PodNetwork network, IPNetwork range, int mtu)
+    {
+        var directory = Path.GetDirectoryName(network.File)!;
+        using var podSocket = network.Inside(NetlinkSocket.ForRoutes);
+        using var hostSocket = NetlinkSocket.ForRoutes();
+        var link = EnsureLink(hostSocket, directory, range, mtu);
+        hostSocket.AddRoute(network.Address, link, isExclusive: true);
+        Configure(hostSocket, podSocket, directory, network.Address);
     }
 
     /// <summary>Removes a pod network, if it exists.</summary>
@@ -144,6 +129,50 @@ internal sealed class PodNetworks
     /// <summary>Returns the name of the host end of a pod's veth pair. It is unique across agents.</summary>
     public static string LinkOf(string directory) =>
         $"cp{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(directory)))[..12]}";
+
+    private static byte[] MacOf(string directory) =>
+        [0x0a, 0x58, .. SHA256.HashData(Encoding.UTF8.GetBytes(directory))[..4]];
+
+    /// <returns>The index of the host's end.</returns>
+    private static int EnsureLink(NetlinkSocket hostSocket, string directory, IPNetwork range, int mtu)
+    {
+        if (NetworkSyscalls.FindLink(LinkOf(directory)) == 0)
+        {
+            var network = FileSyscalls.Open(Path.Combine(directory, NetworkFile), Native.OpenReadOnly);
+            try
+            {
+                hostSocket.AddVethPair(LinkOf(directory), GatewayMac, network, MacOf(directory), mtu);
+                hostSocket.Send();
+            }
+            finally
+            {
+                _ = Native.Close(network);
+            }
+        }
+
+        var link = NetworkSyscalls.FindLink(LinkOf(directory));
+        hostSocket.SetUp(link);
+
+        // The source address for traffic from the host to the pod. An offline host has no other.
+        hostSocket.AddAddress(link, range.BaseAddress);
+        hostSocket.Send();
+        return link;
+    }
+
+    private static void Configure(
+        NetlinkSocket hostSocket, NetlinkSocket podSocket, string directory, IPAddress address)
+    {
+        hostSocket.AddNeighbor(NetworkSyscalls.FindLink(LinkOf(directory)), address, MacOf(directory));
+        hostSocket.Send();
+        var podLink = podSocket.IndexOf("eth0");
+        podSocket.SetUp(RouteMessages.LoopbackLink);
+        podSocket.SetUp(podLink);
+        podSocket.AddAddress(podLink, address);
+        podSocket.AddNeighbor(podLink, Gateway, GatewayMac);
+        podSocket.AddRoute(Gateway, podLink);
+        podSocket.AddDefaultRoute(Gateway, podLink);
+        podSocket.Send();
+    }
 
     private static IPAddress? AddressIn(string directory) =>
         Path.Combine(directory, AddressFile) is var file && File.Exists(file)

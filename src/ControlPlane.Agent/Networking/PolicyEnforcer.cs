@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
 
@@ -24,6 +25,7 @@ internal sealed class PolicyEnforcer(
     private readonly Lock _lock = new();
     private PolicyInputs? _inputs;
     private string? _written;
+    private TableCanary? _canary;
     private bool _isClosed;
 
     /// <summary>Completes when the first pod with its own network starts or is adopted.</summary>
@@ -87,6 +89,21 @@ internal sealed class PolicyEnforcer(
         lock (_lock) _localByUid.Remove(pod.Metadata.Uid);
     }
 
+    /// <summary>Rewrites the table if another tool has removed it, and returns whether it did.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public bool Repair()
+    {
+        lock (_lock)
+        {
+            if (_isClosed || !_needed.Task.IsCompleted || Warning is not null) return false;
+            if ((_inputs ??= _cache.Policies) is not { Policies.Count: > 0 }) return false;
+            if ((_canary ?? TableCanary.OfChain(_table, "guard")).IsIntact()) return false;
+            if (_written is not null) _written = "";
+            Write();
+            return _canary is not null;
+        }
+    }
+
     /// <summary>Removes all rules. Later updates are ignored.</summary>
     public void Clear()
     {
@@ -110,7 +127,7 @@ internal sealed class PolicyEnforcer(
         if (content == _written) return;
         try
         {
-            PolicyTable.Write(_table, range, policies);
+            _canary = PolicyTable.Write(_table, range, policies);
             _written = content;
         }
         catch (NetlinkException rejection) when (rejection.IsPermanent && _written is null)

@@ -16,8 +16,9 @@ internal static class PolicyTable
 
     /// <summary>Replaces the table atomically.</summary>
     /// <param name="policies">Null removes the table.</param>
+    /// <returns>Null if the table was removed.</returns>
     /// <exception cref="NetlinkException">The update failed and the table is unchanged.</exception>
-    public static void Write(string table, IPNetwork podCidr, List<CompiledPolicy>? policies)
+    public static TableCanary? Write(string table, IPNetwork podCidr, List<CompiledPolicy>? policies)
     {
         using var socket = NetlinkSocket.ForNetfilter();
         var batch = NftablesBatch.Replacing(socket, table);
@@ -36,7 +37,9 @@ internal static class PolicyTable
             AddHook(batch, NetfilterHook.Forward, "ingress", isEgress: false);
         }
 
+        var canary = policies is null ? null : batch.AddCanary();
         batch.Commit();
+        return canary;
     }
 
     // A pod could otherwise use another's source address, with a raw socket or inside a VXLAN packet.
@@ -55,9 +58,7 @@ internal static class PolicyTable
             rule.Drop();
         });
         batch.AddChain("guard", "filter", NetfilterHook.Prerouting, 0);
-
-        // The links of the built-in runtime, and of the ptp plug-in that containerd uses.
-        foreach (var prefix in (string[])["cp", "veth"])
+        foreach (var prefix in TunnelGuard.PodLinks)
         {
             batch.AddRule("guard", rule =>
             {

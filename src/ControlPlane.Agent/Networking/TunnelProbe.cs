@@ -1,6 +1,6 @@
-using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
+using ControlPlane.Agent.Networking.Netlink;
 
 namespace ControlPlane.Agent.Networking;
 
@@ -14,28 +14,41 @@ internal static class TunnelProbe
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>Returns whether each node responded, by the first address of its pod CIDR.</summary>
-    public static async Task<Dictionary<string, bool>> RunAsync(CancellationToken cancellationToken)
+    /// <summary>Probes some nodes, which the result identifies by the first address of their pod CIDR.</summary>
+    public static async Task<TunnelReport> RunAsync(NodeTunnel tunnel, CancellationToken cancellationToken)
     {
+        var peers = tunnel.Peers.Shuffle().Take(PeerCountMax).ToList();
+        var inner = FullPayload();
+        var outer = new byte[tunnel.UnderlayMtu() - HeaderBytes];
+        var reaching = Task.WhenAll(peers.Select(peer => RespondsAsync(peer.Key.BaseAddress, inner)));
+        var fragments = await Task.WhenAll(peers.Select(peer => FragmentsAsync(peer.Value)));
+        var names = peers.ConvertAll(peer => $"{peer.Key.BaseAddress}");
+        return new(names.Zip(await reaching).ToDictionary(), [.. names.Where((_, index) => fragments[index])], []);
+
         // One lost packet is not a fault.
-        var results = Peers().Shuffle().Take(PeerCountMax).Select(async peer =>
-            (peer.ToString(), await PingAsync(peer, cancellationToken) || await PingAsync(peer, cancellationToken)));
-        return (await Task.WhenAll(results)).ToDictionary();
+        async Task<bool> RespondsAsync(IPAddress peer, byte[] payload) =>
+            await PingAsync(peer, payload, cancellationToken) || await PingAsync(peer, payload, cancellationToken);
+
+        // The tunnel's outer packets may be fragmented, so test the path outside it. A firewall may drop all pings.
+        async Task<bool> FragmentsAsync(IPAddress node) =>
+            await Task.WhenAll(RespondsAsync(node, []), RespondsAsync(node, outer)) is [true, false];
     }
 
-    /// <summary>Returns the first address of each pod CIDR that is routed through the tunnel.</summary>
-    public static IEnumerable<IPAddress> Peers() => File.ReadLines("/proc/net/route").Select(line => line.Split('\t'))
-        .Where(route => route[0] == NodeTunnel.Link)
-        .Select(route => new IPAddress(uint.Parse(route[1], NumberStyles.HexNumber, CultureInfo.InvariantCulture)))
-        .Distinct();
+    /// <summary>Returns the payload of a ping that fills a packet of the tunnel.</summary>
+    public static byte[] FullPayload()
+    {
+        using var socket = NetlinkSocket.ForRoutes();
+        return new byte[Math.Max(0, socket.MtuOf(NodeTunnel.Link) - HeaderBytes)];
+    }
 
-    public static async Task<bool> PingAsync(IPAddress peer, CancellationToken cancellationToken)
+    /// <summary>Sends one ping that must not be fragmented.</summary>
+    public static async Task<bool> PingAsync(IPAddress peer, byte[] payload, CancellationToken cancellationToken)
     {
         using var ping = new Ping();
         try
         {
-            var payload = new byte[NodeTunnel.PodMtu() - HeaderBytes];
-            var reply = await ping.SendPingAsync(peer, Timeout, payload, null, cancellationToken);
+            var options = new PingOptions { DontFragment = true };
+            var reply = await ping.SendPingAsync(peer, Timeout, payload, options, cancellationToken);
             return reply.Status == IPStatus.Success;
         }
         catch (PingException)
@@ -44,3 +57,6 @@ internal static class TunnelProbe
         }
     }
 }
+
+internal sealed record TunnelReport(
+    Dictionary<string, bool> Peers, List<string> FragmentingPeers, List<string> DroppedSenders);

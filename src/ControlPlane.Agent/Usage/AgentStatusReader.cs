@@ -12,9 +12,12 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
 {
     public Func<IReadOnlyList<VolumeUsage>?>? Volumes { get; init; }
 
+    /// <summary>Null for simulated nodes.</summary>
+    public HostNetworking? Network { get; init; }
+
     public async Task<AgentStatus> ReadAsync(bool probesPeers, CancellationToken cancellationToken)
     {
-        var peers = probesPeers ? await TunnelProbe.RunAsync(cancellationToken) : null;
+        var tunnel = probesPeers && Network is not null ? await Network.ProbeAsync(cancellationToken) : null;
         var disk = new DriveInfo(Path.GetFullPath(dataDirectory));
         var inodes = Inodes.Of(dataDirectory);
         var (count, failedCount, duration) = PullCounters.Totals;
@@ -30,7 +33,9 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
             PullCount = count,
             FailedPullCount = failedCount,
             PullSeconds = duration.TotalSeconds,
-            Peers = peers,
+            Peers = tunnel?.Peers,
+            FragmentingPeers = tunnel?.FragmentingPeers,
+            DroppedSenders = tunnel?.DroppedSenders,
             Volumes = Volumes?.Invoke(),
             TaskFailures = TaskSupervisor.FailureCounts,
         };

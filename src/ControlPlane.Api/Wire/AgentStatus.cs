@@ -34,6 +34,12 @@ public sealed record AgentStatus
     /// <summary>Whether other nodes responded, by tunnel address. Null unless the request asked for a probe.</summary>
     public IReadOnlyDictionary<string, bool>? Peers { get; init; }
 
+    /// <summary>The tunnel addresses of the probed nodes that full packets reach only in fragments.</summary>
+    public IReadOnlyList<string>? FragmentingPeers { get; init; }
+
+    /// <summary>Some recent senders of tunnel packets that the node rejected. Null without a probe.</summary>
+    public IReadOnlyList<string>? DroppedSenders { get; init; }
+
     /// <summary>The failures of background tasks by name. Null from older agents.</summary>
     public IReadOnlyDictionary<string, long>? TaskFailures { get; init; }
 

@@ -30,6 +30,10 @@ internal static class NodeMetrics
             case NetworkPath:
                 page.Add("controlplane_peer_reachable", "1 if another node responds through the tunnel.", "address",
                     () => agent?.Peers?.Select(peer => (peer.Key, peer.Value ? 1.0 : 0)) ?? []);
+                page.Add("controlplane_peer_fragmenting", "1 if full packets to a node are fragmented.", "address",
+                    () => agent?.FragmentingPeers?.Select(peer => (peer, 1.0)) ?? []);
+                page.Add("controlplane_tunnel_dropped_sender", "1 if the tunnel rejected a sender.", "address",
+                    () => agent?.DroppedSenders?.Select(sender => (sender, 1.0)) ?? []);
                 break;
             default:
                 var isCadvisor = path == "/metrics/cadvisor";

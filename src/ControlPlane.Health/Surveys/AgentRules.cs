@@ -21,7 +21,25 @@ internal static class AgentRules
         SurveyRule.OfNodes("kernel", DoctorCheck.Kernel, ContainersLimited),
         SurveyRule.OfNodes("disk-pressure", DoctorCheck.Disks, DiskPressure),
         SurveyRule.OfNodes("pod-network", DoctorCheck.Network, SilentPeers, HasReachedAll),
+        SurveyRule.ForDoctorOnly("tunnel-senders", DoctorCheck.Network, DroppedSenders,
+            because: "anyone on the Internet could cause a message"),
+        SurveyRule.ForDoctorOnly("tunnel-mtu", DoctorCheck.Network, FragmentingPaths,
+            because: "pod-network is posted if the fragments are lost"),
     ];
+
+    private static IEnumerable<Symptom> DroppedSenders(ClusterSurvey survey) =>
+        from node in survey.Nodes
+        let senders = node.Network?.Series("controlplane_tunnel_dropped_sender").Select(one => one.Label).ToList()
+        where senders is [_, ..]
+        select new Symptom($"node {node.Name}", $"dropped tunnel packets from {string.Join(", ", senders)}",
+            "if that is a node, correct its --node-ip; otherwise block UDP port 4789 for it in your firewall");
+
+    private static IEnumerable<Symptom> FragmentingPaths(ClusterSurvey survey) =>
+        from node in survey.Nodes
+        from peer in node.Network?.Series("controlplane_peer_fragmenting") ?? []
+        from other in survey.NodesByTunnelAddress[peer.Label]
+        select new Symptom($"node {node.Name}", $"sends larger packets than the path to {other.Name} carries whole",
+            "lower the MTU of the link that has its --node-ip to that of the path, and recreate its pods");
 
     private static IEnumerable<Symptom> Down(ClusterSurvey survey) =>
         from node in survey.Nodes

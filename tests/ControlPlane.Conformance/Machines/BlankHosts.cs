@@ -45,6 +45,23 @@ internal sealed class BlankHosts : IAsyncDisposable
         }
     }
 
+    /// <summary>Gives a host the link <c>wan0</c> at 198.51.100.N, on another switch, as its default route.</summary>
+    public async Task AddPublicLinkAsync(int number, bool keepsPrivateLink = true)
+    {
+        var plugged = await RunAsync("nsenter", $"--net=/proc/{_switch!.Id}/ns/net", "sh", "-ec", $"""
+            ip link show dev internet || ip link add name internet up type bridge
+            ip link add wan{number} up master internet type veth peer name wan0 netns {_hosts[number - 1].Id}
+            """);
+        Assert.True(plugged.ExitCode == 0, $"{plugged}");
+        await OkAsync(number, $"""
+            ip link set wan0 up; ip address add 198.51.100.{number}/24 dev wan0; ip route replace default dev wan0
+            ip address add 2001:db8::{number}/64 dev wan0 nodad
+            echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore
+            ip link delete local0
+            """);
+        if (!keepsPrivateLink) await OkAsync(number, "ip link delete eth0");
+    }
+
     /// <summary>Runs a script as root on a host, and returns all its output.</summary>
     public async Task<string> OkAsync(int number, string script)
     {

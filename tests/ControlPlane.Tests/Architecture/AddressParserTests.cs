@@ -15,7 +15,7 @@ public sealed class AddressParserTests
         ["HostInspector"] = 1,
         ["Http2Forwarder"] = 1,
         ["IngressStatuses"] = 1,
-        ["NetworkCache"] = 3,
+        ["NetworkCache"] = 5,
         ["NetworkCleanup"] = 1,
         ["NftablesRules"] = 2,
         ["PodNetworks"] = 2,

@@ -12,6 +12,20 @@ internal static class NetlinkAttributes
     /// </summary>
     public static ReadOnlySpan<byte> OfNetfilter(byte[] message, int type) => Find(message.AsSpan(4), type);
 
+    /// <summary>Returns the values of all attributes of a list.</summary>
+    public static List<byte[]> Items(ReadOnlySpan<byte> attributes)
+    {
+        var items = new List<byte[]>();
+        for (var rest = attributes; rest.Length >= HeaderBytes;)
+        {
+            var length = BinaryPrimitives.ReadUInt16LittleEndian(rest);
+            items.Add(rest[HeaderBytes..length].ToArray());
+            rest = rest[Math.Min(rest.Length, length + 3 & ~3)..];
+        }
+
+        return items;
+    }
+
     public static ReadOnlySpan<byte> Find(ReadOnlySpan<byte> attributes, int type)
     {
         for (var rest = attributes; rest.Length >= HeaderBytes;)

@@ -13,7 +13,7 @@ internal static class RouteMessages
 
     /// <summary>Creates a veth pair, with both ends down.</summary>
     /// <param name="name">The name of the end in this namespace.</param>
-    /// <param name="network">The descriptor of the peer's namespace, where it becomes <c>eth0</c> with index 2.</param>
+    /// <param name="network">The descriptor of the peer's namespace, where it becomes <c>eth0</c>.</param>
     /// <param name="mtu">The MTU of both ends.</param>
     public static void AddVethPair(this NetlinkSocket socket, string name, ReadOnlySpan<byte> address, int network,
         ReadOnlySpan<byte> otherAddress, int mtu)
@@ -22,7 +22,7 @@ internal static class RouteMessages
         var other = otherAddress.ToArray();
         socket.Add($"create veth link {name}", NewLink, Create | Exclusive, new NetlinkMessage(Link(0))
             .PutString(3, name).Put(1, own).PutInt32(4, mtu)
-            .Nest(18, kind => kind.PutString(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(PodLink))
+            .Nest(18, kind => kind.PutString(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(0))
                 .PutString(3, "eth0").Put(1, other).PutInt32(4, mtu).PutInt32(28, network)))));
     }
 
@@ -44,6 +44,50 @@ internal static class RouteMessages
             .PutString(3, name).Put(1, address).PutInt32(4, mtu)
             .Nest(18, kind => kind.PutString(1, "vxlan").Nest(2, data =>
                 data.PutInt32(id, networkId).Put(learning, 0).Put(udpPort, (byte)(port >> 8), (byte)port))));
+    }
+
+    /// <summary>Sets the source address of a VXLAN link's outer packets. With 0.0.0.0, the route decides.</summary>
+    public static void SetVxlanSource(this NetlinkSocket socket, int link, IPAddress source)
+    {
+        const int local = 4;
+        socket.Add($"set the tunnel's source to {source}", NewLink, 0, new NetlinkMessage(Link(link))
+            .Nest(18, kind => kind.PutString(1, "vxlan").Nest(2, data => data.Put(local, source.GetAddressBytes()))));
+    }
+
+    public static void SetMtu(this NetlinkSocket socket, int link, int mtu) =>
+        socket.Add($"set the MTU of link {link}", NewLink, 0, new NetlinkMessage(Link(link)).PutInt32(4, mtu));
+
+    /// <summary>Returns the destinations of our static routes, by link index. Sends the batch.</summary>
+    public static ILookup<int, IPNetwork> ListRoutes(this NetlinkSocket socket)
+    {
+        const int getRoute = 26, dump = 0x300, headerBytes = 12;
+        const byte mainTable = 254, staticProtocol = 4;
+        socket.Add("list routes", getRoute, dump, new NetlinkMessage([Ipv4, .. new byte[headerBytes - 1]]));
+        var routes =
+            from reply in socket.Send()
+            where reply is [_, _, _, _, mainTable, staticProtocol, ..]
+            let destination = NetlinkAttributes.Find(reply.AsSpan(headerBytes), 1).ToArray()
+            let link = NetlinkAttributes.Find(reply.AsSpan(headerBytes), 4).ToArray()
+            where destination.Length > 0 && link.Length > 0
+            select (Link: BitConverter.ToInt32(link), Range: new IPNetwork(new IPAddress(destination), reply[1]));
+        return routes.ToLookup(route => route.Link, route => route.Range);
+    }
+
+    /// <summary>Returns the addresses in a link's permanent neighbor or FDB entries. Sends the batch.</summary>
+    public static HashSet<IPAddress> ListNeighbors(this NetlinkSocket socket, int link, bool isFdb)
+    {
+        const int getNeighbor = 30, dump = 0x300, headerBytes = 12, linkAt = 4, stateAt = 8;
+        const byte bridge = 7;
+        socket.Add("list neighbors", getNeighbor, dump,
+            new NetlinkMessage([isFdb ? bridge : Ipv4, .. new byte[headerBytes - 1]]));
+        return
+        [
+            .. from reply in socket.Send()
+               where BitConverter.ToInt32(reply, linkAt) == link && (reply[stateAt] & Permanent) != 0
+               let address = NetlinkAttributes.Find(reply.AsSpan(headerBytes), 1).ToArray()
+               where address.Length > 0
+               select new IPAddress(address),
+        ];
     }
 
     /// <summary>Adds an FDB entry that maps a MAC address to a remote VXLAN endpoint.</summary>
@@ -77,8 +121,22 @@ internal static class RouteMessages
     public static void SetLinkAddress(this NetlinkSocket socket, int link, byte[] address) =>
         socket.Add($"set the address of link {link}", NewLink, 0, new NetlinkMessage(Link(link)).Put(1, address));
 
-    /// <summary>The interface index of <c>eth0</c> in a pod's namespace.</summary>
-    public const int PodLink = 2;
+    /// <summary>Returns the index of a link in the socket's namespace. Sends the batch.</summary>
+    public static int IndexOf(this NetlinkSocket socket, string name) => BitConverter.ToInt32(socket.ReadLink(name), 4);
+
+    /// <summary>Returns a link's MTU, or 0 if it is gone. .NET has none for a link without a MAC address.</summary>
+    public static int MtuOf(this NetlinkSocket socket, string name)
+    {
+        const int headerBytes = 16, mtu = 4;
+        try
+        {
+            return BitConverter.ToInt32(NetlinkAttributes.Find(socket.ReadLink(name).AsSpan(headerBytes), mtu));
+        }
+        catch (NetlinkException)
+        {
+            return 0;
+        }
+    }
 
     public const int LoopbackLink = 1;
 
@@ -118,6 +176,13 @@ internal static class RouteMessages
         socket.Add($"add neighbor {address}", NewNeighbor, Create | Replace,
             new NetlinkMessage([Ipv4, 0, 0, 0, .. BitConverter.GetBytes(link), Permanent, 0, 0, 0])
                 .Put(1, address.GetAddressBytes()).Put(2, linkAddress));
+    }
+
+    private static byte[] ReadLink(this NetlinkSocket socket, string name)
+    {
+        const int getLink = 18;
+        socket.Add($"read link {name}", getLink, 0, new NetlinkMessage(Link(0)).PutString(3, name));
+        return socket.Send()[0];
     }
 
     private static byte[] Link(int index, int flags = 0) =>

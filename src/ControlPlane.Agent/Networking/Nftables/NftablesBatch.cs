@@ -20,6 +20,7 @@ internal sealed class NftablesBatch
 
     private readonly NetlinkSocket _socket;
     private readonly string _table;
+    private readonly Dictionary<string, int> _ruleCountByBaseChain = [];
     private int _setCount;
 
     private NftablesBatch(NetlinkSocket socket, string table)
@@ -54,15 +55,19 @@ internal sealed class NftablesBatch
         AddMessage($"create chain {name}", NewChain, Create, Message(1, _table).PutString(3, name));
 
     /// <summary>Adds a base chain, which is attached to a netfilter hook.</summary>
-    public void AddChain(string name, string type, NetfilterHook hook, int priority) =>
+    public void AddChain(string name, string type, NetfilterHook hook, int priority)
+    {
+        _ruleCountByBaseChain[name] = 0;
         AddMessage($"create chain {name}", NewChain, Create, Message(1, _table).PutString(3, name)
             .Nest(4, place => place.PutBigEndian(1, (uint)hook).PutBigEndian(2, (uint)priority)).PutString(7, type));
+    }
 
     /// <param name="write">Adds the expressions. Evaluation stops at the first one that does not match.</param>
     /// <param name="comment">Shown by <c>iptables</c> and <c>nft</c>. ASCII, at most 127 characters.</param>
     public void AddRule(string chain, Action<NetlinkMessage> write, string? comment = null)
     {
         var rule = Message(1, _table).PutString(2, chain).Nest(4, write);
+        if (_ruleCountByBaseChain.TryGetValue(chain, out var count)) _ruleCountByBaseChain[chain] = count + 1;
         if (comment is not null) rule.Put(7, [0, (byte)(comment.Length + 1), .. Encoding.ASCII.GetBytes(comment), 0]);
         AddMessage($"add a rule to {chain}", NewRule, Create | Append, rule);
     }
@@ -91,6 +96,27 @@ internal sealed class NftablesBatch
         AddMessage($"create set {name}", NewSet, Create, Message(1, _table).PutString(2, name).PutBigEndian(3, 0)
             .PutBigEndian(4, (uint)keyType).PutBigEndian(5, (uint)keyBytes).PutBigEndian(10, (uint)++_setCount));
         AddElements(name, [.. elements.Select(element => (element, (string?)null))]);
+    }
+
+    /// <summary>Adds a set that rules fill, and whose elements expire.</summary>
+    public void AddDynamicSet(string name, int keyType, int keyBytes, int sizeMax, TimeSpan timeout)
+    {
+        const uint hasTimeout = 0x10, isDynamic = 0x20;
+        Span<byte> milliseconds = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(milliseconds, (long)timeout.TotalMilliseconds);
+        AddMessage($"create set {name}", NewSet, Create, Message(1, _table).PutString(2, name)
+            .PutBigEndian(3, hasTimeout | isDynamic).PutBigEndian(4, (uint)keyType).PutBigEndian(5, (uint)keyBytes)
+            .Nest(9, description => description.PutBigEndian(1, (uint)sizeMax))
+            .PutBigEndian(10, (uint)++_setCount).Put(11, milliseconds));
+    }
+
+    /// <summary>Adds a chain with a unique name, which a saved copy of the table lacks. Call it last.</summary>
+    public TableCanary AddCanary()
+    {
+        var chain = $"canary-{Random.Shared.Next():x8}";
+        AddChain(chain);
+        AddRule(chain, rule => rule.Accept());
+        return new(_table, new Dictionary<string, int>(_ruleCountByBaseChain) { [chain] = 1 });
     }
 
     /// <exception cref="NetlinkException">The transaction failed and the table is unchanged.</exception>

@@ -91,6 +91,25 @@ internal static class NftablesExpressions
         rule.CompareRange(BytesOf((uint)first)[2..], BytesOf((uint)last)[2..]);
     }
 
+    /// <summary>Matches up to 16 bytes at an offset from the start of the transport header.</summary>
+    public static void RequirePayload(this NetlinkMessage rule, int offset, byte[] value)
+    {
+        rule.Load(Register1, TransportHeader, offset, value.Length);
+        rule.Compare(value);
+    }
+
+    /// <summary>Matches an address at an offset from the start of the transport header.</summary>
+    public static void RequirePayloadIn(this NetlinkMessage rule, int offset, IPNetwork network) =>
+        rule.RequireAddress(offset, network, isIn: true, TransportHeader);
+
+    /// <summary>Adds the source address to a dynamic set. If that is full, the rest of the rule is skipped.</summary>
+    public static void RecordSource(this NetlinkMessage rule, string set)
+    {
+        const uint update = 1;
+        rule.LoadAddress(isSource: true);
+        rule.Add("dynset", data => data.PutString(1, set).PutBigEndian(3, update).PutBigEndian(4, Register1));
+    }
+
     /// <summary>Matches packets that arrived on an interface whose name has this prefix.</summary>
     public static void RequireInputPrefix(this NetlinkMessage rule, string prefix)
     {
@@ -199,9 +218,10 @@ internal static class NftablesExpressions
     private static void AddVerdict(this NetlinkMessage rule, uint code) => rule.Add("immediate", data =>
         data.PutBigEndian(1, 0).Nest(2, value => value.Nest(2, verdict => verdict.PutBigEndian(1, code))));
 
-    private static void RequireAddress(this NetlinkMessage rule, int offset, IPNetwork network, bool isIn)
+    private static void RequireAddress(
+        this NetlinkMessage rule, int offset, IPNetwork network, bool isIn, int header = NetworkHeader)
     {
-        rule.Load(Register1, NetworkHeader, offset, AddressBytes);
+        rule.Load(Register1, header, offset, AddressBytes);
         var mask = (int)((long)uint.MaxValue << 32 - network.PrefixLength);
         rule.Mask(BitConverter.GetBytes(IPAddress.HostToNetworkOrder(mask)));
         rule.Compare(network.BaseAddress.GetAddressBytes(), isIn);

@@ -7,7 +7,7 @@ namespace ControlPlane.Agent.Networking.Nftables;
 /// <summary>Queries the IPv4 nftables ruleset. All methods throw <see cref="NetlinkException"/> on failure.</summary>
 internal static class NftablesQueries
 {
-    private const int GetTable = 1, GetChain = 4, GetRule = 7;
+    private const int GetTable = 1, GetChain = 4, GetRule = 7, GetElements = 13;
     private const int Dump = 0x300;
 
     /// <summary>Returns the names of all tables.</summary>
@@ -38,6 +38,25 @@ internal static class NftablesQueries
             NftablesBatch.Message().PutString(1, table).PutString(2, chain))
             .Select(rule => (BinaryPrimitives.ReadUInt64BigEndian(NetlinkAttributes.OfNetfilter(rule, 3)), rule)),
     ];
+
+    /// <summary>Returns the keys of a set, or none if it does not exist.</summary>
+    public static List<byte[]> Keys(NetlinkSocket socket, string table, string set)
+    {
+        try
+        {
+            var request = NftablesBatch.Message().PutString(1, table).PutString(2, set);
+            return
+            [
+                .. from reply in Query(socket, $"list set {set}", GetElements, Dump, request)
+                   from element in NetlinkAttributes.Items(NetlinkAttributes.OfNetfilter(reply, 3))
+                   select NetlinkAttributes.Find(NetlinkAttributes.Find(element, 1), 1).ToArray(),
+            ];
+        }
+        catch (NetlinkException rejection) when (rejection.IsNotFound)
+        {
+            return [];
+        }
+    }
 
     private static List<byte[]> Query(NetlinkSocket socket, string purpose, int type, int flags, NetlinkMessage content)
     {

@@ -61,7 +61,7 @@ internal sealed class OciRuntime : IHostRuntime
         _tasks = tasks;
         Access = new CriContainerAccess(
             _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
-        Directory.CreateDirectory(PodDirectory.Root(_data));
+        AtomicFile.CreateDirectory(PodDirectory.Root(_data));
         PinnedPaths.CleanUp(_data);
     }
 

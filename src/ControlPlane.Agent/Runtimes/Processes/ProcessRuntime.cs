@@ -67,7 +67,7 @@ internal sealed class ProcessRuntime : IHostRuntime
         _time = time;
         _tasks = tasks;
         _logs = new(tasks, time, logSizeMaxBytes);
-        Directory.CreateDirectory(PodDirectory.Root(_data));
+        AtomicFile.CreateDirectory(PodDirectory.Root(_data));
     }
 
     public string Scheme => "process";

@@ -1,0 +1,129 @@
+using ControlPlane.Harness;
+
+namespace ControlPlane.Conformance.Machines;
+
+/// <summary>Two nodes with a public and a private link, and a third host on both that is not in the cluster.</summary>
+public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(output)
+{
+    private const string Node = "10.0.0.1", Public = "198.51.100.1", Unassigned = "10.244.200.5";
+    private const string Doctor = $"{Admin}controlplane doctor";
+
+    private static readonly TimeSpan RepairTime = TimeSpan.FromSeconds(10);
+
+    private string _first = "", _second = "";
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task Only_nodes_reach_pods_and_the_agent_restores_what_others_remove()
+    {
+        await Hosts.StartAsync(3);
+        for (var host = 1; host <= 3; host++)
+        {
+            await Hosts.AddPublicLinkAsync(host);
+            await Hosts.OkAsync(host, "ip link set eth0 mtu 1400");
+        }
+
+        await ServeImagesAsync();
+        await Hosts.OkAsync(1, $"controlplane setup --node-ip {Node}");
+        await JoinAsync(2, Node);
+        _first = await StartPodAsync(1);
+        _second = await StartPodAsync(2);
+        await UntilAsync(2, InPod(Fetch(_first)), Marker);
+
+        await AssertGuardedAsync();
+        await UntilAsync(1, Doctor, @"node host-1 dropped tunnel packets from .*198\.51\.100\.3");
+        await AssertPrivateAsync();
+        await AcceptOtherSourceAsync();
+        await FindFragmentsAsync();
+        await RestoreAsync();
+        await RestartWithoutServerAsync();
+    }
+
+    private async Task AssertGuardedAsync()
+    {
+        Assert.True(await EntersTunnelAsync(2, Node, Node, _first, _second));
+        foreach (var source in (string[])[_second, Unassigned, "198.51.100.3"])
+        {
+            Assert.False(await EntersTunnelAsync(3, Public, Node, _first, source));
+            Assert.False(await EntersTunnelAsync(3, Node, Node, _first, source));
+        }
+
+        Assert.False(await EntersTunnelAsync(2, Public, Node, _first, _second));
+        Assert.False(await EntersTunnelAsync(2, Node, Node, _first, _second, InPod("")));
+        Assert.False(await EntersTunnelAsync(1, Node, Node, _first, _second, InPod("")));
+    }
+
+    private async Task AssertPrivateAsync()
+    {
+        var found = await Hosts.OkAsync(1, """
+            cd /var/lib/controlplane
+            setpriv --reuid 65534 --regid 65534 --clear-groups find * -readable -o -executable 2>&- || true
+            """);
+        string[] harmless = ["agent-id", "api-port", "lock", "name-ports", "pod-range", ".gitignore"];
+        var entries = found.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        Assert.Equal(["agent", "setup.json"], entries.Except(harmless.Select(name => $"agent/{name}")));
+    }
+
+    // An agent of release 0.4 sends from whichever address the route has.
+    private async Task AcceptOtherSourceAsync()
+    {
+        Assert.Contains("local 10.0.0.2 ", await Hosts.OkAsync(2, "ip -d link show controlplane0"));
+        await Hosts.OkAsync(2, """
+            ip address add 10.0.0.22/24 dev eth0
+            ip link set controlplane0 type vxlan local 10.0.0.22
+            """);
+        await UntilAsync(2, InPod(Fetch(_first)), Marker);
+        Assert.Contains("10.0.0.22", await Hosts.OkAsync(1, "cat /var/lib/controlplane/agent/*/tunnel-aliases.json"));
+    }
+
+    private async Task FindFragmentsAsync()
+    {
+        Assert.Contains("mtu 1350", await Hosts.OkAsync(1, InPod("ip link show eth0")));
+        await Hosts.OkAsync(1, "ip route add 10.0.0.2 dev eth0 mtu 1300");
+        var report = await UntilAsync(1, Doctor, "node host-1 sends larger packets than the path to host-2");
+        Assert.DoesNotContain("host-2 sends larger", report);
+        await Hosts.OkAsync(1, "ip route delete 10.0.0.2");
+    }
+
+    private async Task RestoreAsync()
+    {
+        string[] removals =
+        [
+            $"ip link delete controlplane0; ip route delete {_first}; echo 0 > /proc/sys/net/ipv4/ip_forward",
+            $"ip neighbor flush dev controlplane0 nud all; {InPod("ip link delete eth0")}",
+        ];
+        foreach (var removal in removals)
+        {
+            await Hosts.OkAsync(1, removal);
+            await UntilAsync(2, InPod(Fetch(_first)), Marker, RepairTime);
+        }
+
+        await Hosts.OkAsync(1, "nft flush ruleset");
+        await UntilAsync(1, "nft list ruleset", "tunnel-guard", RepairTime);
+        await UntilAsync(1, $"{Admin}controlplane get events -A", "NetworkRestored.*the rules for Services");
+    }
+
+    private async Task RestartWithoutServerAsync()
+    {
+        await Hosts.OkAsync(1, $"systemctl stop {Agent}");
+        await AssertGuardedAsync();
+
+        // After a rollback, the agent adds a route to a new node, and may leave the table as it is.
+        await Hosts.OkAsync(1, "ip route add 10.244.200.0/24 via 10.244.200.0 dev controlplane0 onlink proto static");
+        Assert.True(await EntersTunnelAsync(3, Node, Node, _first, Unassigned));
+        await Hosts.OkAsync(1, $"systemctl start {Agent}");
+        await DenyIngressAsync();
+        await UntilAsync(2, InPod(Fetch(_first)), Unreachable);
+        Assert.DoesNotContain("10.244.200", await Hosts.OkAsync(1, "ip route"));
+
+        await Hosts.OkAsync(1, $"""
+            systemctl stop {Agent}; systemctl stop {Server}; nft flush ruleset
+            (cd /var/lib/controlplane/agent; chmod 755 images pods log-exports)
+            systemctl start {Agent}
+            """);
+        await UntilAsync(1, "nft list ruleset", "tunnel-guard");
+        await UntilAsync(2, InPod(Fetch(_first)), Unreachable, RepairTime);
+        await Hosts.OkAsync(1, "nft flush ruleset");
+        await UntilAsync(2, InPod(Fetch(_first)), Unreachable, RepairTime);
+        await AssertPrivateAsync();
+    }
+}
