@@ -54,6 +54,9 @@ public sealed record AgentOptions
     /// <summary>The IPv4 address at which other nodes reach this one, or null for the host's first address.</summary>
     public IPAddress? NodeAddress { get; init; }
 
+    /// <summary>The IPv4 address at which visitors reach this node, if that is another.</summary>
+    public IPAddress? ExternalAddress { get; init; }
+
     public AgentRuntime Runtime { get; init; } = AgentRuntime.Process;
 
     /// <summary>The containerd socket for <see cref="AgentRuntime.Oci"/>, or null for the default path.</summary>

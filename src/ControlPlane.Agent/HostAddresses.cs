@@ -1,7 +1,9 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
 
@@ -12,6 +14,25 @@ public static class HostAddresses
 {
     /// <summary>The address of a node without <c>--node-ip</c>. It is loopback if the host has no other.</summary>
     public static string Default => HostInspector.Address();
+
+    /// <summary>Returns the IPv4 addresses by which other hosts might reach this one.</summary>
+    public static List<(string Link, string Address)> All()
+    {
+        // Pods, containers and virtual machines of this host.
+        string[] inward = [NodeTunnel.Link, .. TunnelGuard.PodLinks, "lo", "docker", "br-", "virbr", "podman", "lxdbr"];
+        return
+        [
+            .. from link in HostLinks.All()
+               where link.OperationalStatus != OperationalStatus.Down
+                   && !inward.Any(prefix => link.Name.StartsWith(prefix, StringComparison.Ordinal))
+               from own in link.GetIPProperties().UnicastAddresses
+               where own.Address.GetAddressBytes() is { Length: 4 } and not [169, 254, ..]
+               select (link.Name, $"{own.Address}"),
+        ];
+    }
+
+    /// <summary>Returns the servers that the agent of a data directory last knew.</summary>
+    public static IReadOnlyList<Uri> ServersKnownTo(string data) => KnownServers.ReadCache(data, configured: null);
 
     /// <summary>Returns the link that has an address, or null if it is not one of this host's.</summary>
     public static (string Name, IPNetwork Subnet)? LinkOf(IPAddress address)

@@ -152,6 +152,7 @@ internal sealed class HostAgentBuilder(
         return new(name, address, capacity, HostInspector.SystemInfo(runtime, Product.Version), CreateLabels())
         {
             Taints = options.Taints,
+            ExternalAddress = options.ExternalAddress?.ToString(),
             Reservation = options.Reservation,
         };
     }

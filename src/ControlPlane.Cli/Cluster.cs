@@ -9,6 +9,8 @@ namespace ControlPlane.Cli;
 /// <summary>A command's connection to a cluster.</summary>
 internal sealed class Cluster : IDisposable
 {
+    private List<Uri> _listed = [];
+
     /// <param name="contextOf">
     /// Returns the kubeconfig context of a server, for a hint to kubectl users. Optional.
     /// </param>
@@ -52,6 +54,28 @@ internal sealed class Cluster : IDisposable
 
     /// <summary>Whether <c>-n</c> was given.</summary>
     public bool HasExplicitNamespace { get; }
+
+    /// <summary>The servers for a new kubeconfig, a DNS name first. Read it after a request.</summary>
+    public IReadOnlyList<Uri> ServersForKubeConfig
+    {
+        get
+        {
+            if (_listed.Count == 0) return Connection.Config.Servers;
+
+            // An address that works and is not listed is that of the user's own load balancer.
+            var current = Connection.CurrentServer;
+            var servers = current.IsLoopback || _listed.Contains(current) ? _listed : _listed.Prepend(current);
+            return [.. servers.OrderBy(server => server.HostNameType != UriHostNameType.Dns)];
+        }
+    }
+
+    /// <summary>Asks for the current servers with the first request, and saves them.</summary>
+    public void TrackServers(ServerCache cache) => Connection.OnServersListed = list =>
+    {
+        Connection.OnServersListed = null;
+        _listed = ServerCache.Parse(list);
+        if (_listed.Count > 0) cache.Save(_listed.Prepend(Connection.CurrentServer));
+    };
 
     /// <summary>Resolves a resource name typed by the user.</summary>
     /// <exception cref="UserException">There is no such resource. The message suggests similar names.</exception>

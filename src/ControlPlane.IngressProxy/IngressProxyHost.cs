@@ -223,7 +223,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         await listener.ListenAsync(
             node.Metadata.Annotations?.GetValueOrDefault(annotation) ?? defaultPort, cancellationToken);
         var address = listener.Address;
-        var nodeAddress = node.Status.Addresses.FirstOrDefault(one => one.Type == "InternalIP")?.Address;
+        var nodeAddress = node.Status.Addresses.FirstOrDefault(one => one.Type == "ExternalIP")?.Address
+            ?? node.Status.Addresses.FirstOrDefault(one => one.Type == "InternalIP")?.Address;
         var isWildcard = address.Address.Equals(IPAddress.Any) || address.Address.Equals(IPAddress.IPv6Any);
         if (isWildcard && ApiAddresses.Address(nodeAddress) is { } parsed) address = new(parsed, address.Port);
         return $"{address} {listener.Error}".TrimEnd();

@@ -11,6 +11,8 @@ namespace ControlPlane.Agent.Nodes;
 internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Capacity, NodeSystemInfo SystemInfo,
     IReadOnlyDictionary<string, string> Labels)
 {
+    public string? ExternalAddress { get; init; }
+
     /// <summary>The taints to set when the node is first registered.</summary>
     public IReadOnlyList<Taint> Taints { get; init; } = [];
 
@@ -126,6 +128,12 @@ internal static class NodeDocument
                 new JsonObject { ["type"] = "Hostname", ["address"] = node.Name }),
             ["nodeInfo"] = SystemInfo(node.SystemInfo),
         };
+        if (node.ExternalAddress is { } external)
+        {
+            var entry = new JsonObject { ["type"] = "ExternalIP", ["address"] = external };
+            status["addresses"]!.AsArray().Insert(1, entry);
+        }
+
         node.AddDevices?.Invoke(status);
         if (pressure.Limitations is not { } limits) return status;
         var limited = Condition(

@@ -365,6 +365,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         var origins = new CorsPolicy(options.AllowedOrigins);
         var router = new RequestRouter(
             origins,
+            new PublicAddresses(store),
             pipeline.Context.Kinds,
             aggregator.Proxy,
             resources,

@@ -19,6 +19,7 @@ namespace ControlPlane.ApiServer.Hosting;
 /// <summary>Passes an authorized request to its endpoint.</summary>
 internal sealed class RequestRouter(
     CorsPolicy origins,
+    PublicAddresses addresses,
     ServedKinds kinds,
     AggregationProxy aggregated,
     ResourceEndpoint resources,
@@ -33,6 +34,11 @@ internal sealed class RequestRouter(
     /// <param name="next">Serves the live streams and the agent streams.</param>
     public Task RouteAsync(HttpContext http, RequestInfo info, Caller caller, RequestDelegate next)
     {
+        if (http.Request.Headers.ContainsKey(ServerListHeaders.Request) && caller.Name != Caller.Anonymous.Name)
+        {
+            addresses.AddHeader(http.Response);
+        }
+
         if (aggregated.Find(info) is { } service)
         {
             // A backend can give any request the effect of an exec.

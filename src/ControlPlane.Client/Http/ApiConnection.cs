@@ -6,6 +6,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
 
@@ -69,6 +70,9 @@ public sealed class ApiConnection : IDisposable
 
     /// <summary>Called with the text of each <c>Warning</c> header.</summary>
     public Action<string>? OnWarning { get; init; }
+
+    /// <summary>If set, requests ask for the <see cref="ServerListHeaders"/>, and it receives the list.</summary>
+    internal Action<string>? OnServersListed { get; set; }
 
     public ClientConfig Config => _config;
 
@@ -137,6 +141,12 @@ public sealed class ApiConnection : IDisposable
             attempt += failures;
             var servers = _servers;
             ReportWarnings(response);
+            if (OnServersListed is { } report
+                && response.Headers.TryGetValues(ServerListHeaders.Response, out var list))
+            {
+                report(list.First());
+            }
+
             if (response.StatusCode != HttpStatusCode.ServiceUnavailable) Affinity?.OnAvailable();
             if (response.IsSuccessStatusCode) return response;
             using (response)
@@ -391,6 +401,7 @@ public sealed class ApiConnection : IDisposable
         };
         request.Headers.TryAddWithoutValidation("Accept", accept);
         request.Headers.TryAddWithoutValidation("User-Agent", _config.UserAgent);
+        if (OnServersListed is not null) request.Headers.TryAddWithoutValidation(ServerListHeaders.Request, "1");
         if (Affinity is not null) request.Headers.Host = HttpHandlers.ResumableHostOf(server);
         if (method == HttpMethod.Connect)
         {

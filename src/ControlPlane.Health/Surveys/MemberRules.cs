@@ -62,7 +62,8 @@ internal static class MemberRules
 
     private static IEnumerable<Symptom> VoterCount(ClusterSurvey survey)
     {
-        const string Remedy = "for production, run 3 or 5 servers: controlplane member add";
+        const string Remedy = "for production, run 3 or 5 servers: add hosts with `controlplane setup --join`, "
+            + "or by hand with `controlplane member add`";
         var voters = survey.Members.Count(member => !member.IsLearner);
         if (survey.UsesExternalEtcd) yield break;
         if (voters == 1) yield return new("a single server", "tolerates no failure", Remedy);

@@ -18,6 +18,9 @@ internal static class ServerFlags
     public static readonly Setting<IPEndPoint> Listen = Table.Listen(
         "listen", "Listen address of the API.", byDefault: "127.0.0.1:6443");
 
+    public static readonly Setting<IPEndPoint> PublicListen = Table.Listen(
+        "public-listen", "A second listen address of the API, for clients outside the cluster.");
+
     public static readonly Setting<string> Advertise = Table.Add(
         "advertise", "HOST:PORT", "Address at which agents reach this server, if --listen is a wildcard (0.0.0.0).",
         Addresses.RequirePort);

@@ -147,6 +147,8 @@ internal sealed class ServerHost : IAsyncDisposable
     {
         string[] hosts = settings.Advertise is { } advertised ? [settings.Listen.Address.ToString(),
             advertised[..advertised.LastIndexOf(':')]] : [settings.Listen.Address.ToString()];
+        if (settings.Find(ServerFlags.PublicListen) is { } second) hosts = [.. hosts, $"{second.Address}"];
+
         // Parallelize startup: preload the API server's code while opening the keys and the log.
         var loading = Task.Run(ApiServerHost.WarmUp, CancellationToken.None);
         var identity = OpenIdentity(settings, log, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
@@ -171,6 +173,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 }
 
                 await server.WaitUntilReadyAsync(log, cancellationToken);
+                server.CertifyPublicHosts(settings.Advertise ?? $"{settings.Listen}");
 
                 // Pods verify the cluster IP, and a server that has joined or was restored may lack the range's flag.
                 var ranges = api.FindLocally(
@@ -205,6 +208,21 @@ internal sealed class ServerHost : IAsyncDisposable
         await await Task.WhenAny(
             cancelled.Task, _opened.Expelled, _tasks.WhenFailed, _api.WhenFailed, _etcd?.WhenFailed ?? cancelled.Task);
         ThrowIfExpelled();
+    }
+
+    private void CertifyPublicHosts(string advertised)
+    {
+        var addresses = new PublicAddresses(_opened.Store);
+        var own = advertised[..advertised.LastIndexOf(':')];
+        var certified = new HashSet<string>();
+        _tasks.Every("public-hosts", TimeSpan.FromSeconds(1), () =>
+        {
+            foreach (var host in addresses.HostsOf(own).Where(host => !certified.Contains(host)))
+            {
+                Identity.AddHost(host);
+                certified.Add(host);
+            }
+        });
     }
 
     // A removed member no longer replicates. A server that kept running would only appear healthy.
@@ -264,11 +282,12 @@ internal sealed class ServerHost : IAsyncDisposable
         ServerSettings settings, PkiDirectory identity, IReplicatedStore store, HeartbeatListener heartbeats,
         Func<string, Caller, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
     {
+        var second = settings.Find(ServerFlags.PublicListen);
         try
         {
             return await ApiServerHost.StartAsync(new ApiServerOptions
             {
-                Listen = [settings.Listen],
+                Listen = second is null ? [settings.Listen] : [settings.Listen, second],
                 ServerCertificate = identity.Certificate,
                 ClientTrust = identity.Trust,
                 AuthorityPem = () => identity.AuthorityPem,
@@ -300,7 +319,8 @@ internal sealed class ServerHost : IAsyncDisposable
         }
         catch (IOException taken) when (WebServers.IsPortInUse(taken))
         {
-            throw new UserException($"cannot listen on {settings.Listen}: another process is using that port. "
+            var addresses = second is null ? $"{settings.Listen}" : $"{settings.Listen} or {second}";
+            throw new UserException($"cannot listen on {addresses}: another process is using that port. "
                 + "Choose another --listen (port 0 is any free port), or stop that process.");
         }
     }

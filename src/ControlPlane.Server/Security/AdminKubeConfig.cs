@@ -22,6 +22,10 @@ internal static class AdminKubeConfig
         }
     }
 
+    /// <summary>Changes a server's address in the file.</summary>
+    public static void ReplaceServer(string path, Uri former, Uri current) => AtomicFile.WriteSecret(
+        path, File.ReadAllText(path).Replace($"https://{former.Authority}", $"https://{current.Authority}"));
+
     /// <summary>Writes the file unless it already has the current certificate and the server's port. Server addresses
     /// from <c>controlplane init</c> are kept.</summary>
     /// <returns>The file's full path.</returns>

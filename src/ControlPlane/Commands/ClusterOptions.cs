@@ -40,8 +40,10 @@ internal sealed class ClusterOptions
     public Cluster Connect(ParseResult parsed, Terminal terminal)
     {
         var file = KubeConfig.Load(parsed.GetValue(_kubeconfig));
-        var config = file.Resolve(parsed.GetValue(_context));
-        return new(config with { UserAgent = $"controlplane/{Product.Version}" },
+        var cache = new ServerCache(file.Resolve(parsed.GetValue(_context)));
+        var cluster = new Cluster(cache.Apply() with { UserAgent = $"controlplane/{Product.Version}" },
             parsed.GetValue(_namespace), terminal, file.ContextOf);
+        cluster.TrackServers(cache);
+        return cluster;
     }
 }

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
+using ControlPlane.Commands.Installation;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
@@ -59,7 +60,8 @@ internal static class DoctorCommand
                 LinuxCommands.Require("doctor --host", terminal);
                 return Report("this host", HostChecks.All, [.. HostChecks.Run(
                     directory ?? (Environment.IsPrivilegedProcess ? "/var/lib" : "."),
-                    wanted.Length > 0 ? wanted.Select(port => (int)port) : [6443, 7000])]);
+                    wanted.Length > 0 ? wanted.Select(port => (int)port) : [6443, 7000]),
+                    .. HostChecks.OfAddresses(SetupState.Find())]);
             }
 
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",

@@ -3,6 +3,8 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent;
+using ControlPlane.Client;
+using ControlPlane.Commands.Installation;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
@@ -22,6 +24,28 @@ internal static class HostChecks
     /// <param name="data">The future data directory, which need not exist.</param>
     public static IEnumerable<Finding> Run(string data, IEnumerable<int> ports) =>
         [.. Kernel(), .. Ports(ports), .. Clock(), .. Disk(Path.GetFullPath(data))];
+
+    public static bool IsOwn(string address) =>
+        ApiAddresses.Address(address) is { } parsed && HostAddresses.LinkOf(parsed) is not null;
+
+    /// <summary>Checks that a host from <c>setup</c> has the addresses on which its daemons listen.</summary>
+    public static IEnumerable<Finding> OfAddresses(SetupState? host)
+    {
+        if (host is null) yield break;
+        if (!IsOwn(host.Address)) yield return Missing(host.Address, "--node-ip");
+        if (host is { ListensPublicly: true, PublicAddress: { } outside } && !IsOwn(outside))
+        {
+            yield return Missing(outside, "--public-address");
+        }
+
+        static Finding Missing(string address, string flag)
+        {
+            var own = HostAddresses.All().ConvertAll(one => one.Address);
+            var listed = string.Join(", ", own.DefaultIfEmpty("none"));
+            return new(DoctorCheck.Ports, true, $"{address} is not an address of this host, which has {listed}",
+                $"run `controlplane setup {flag} {(own is [var only] ? only : "ADDRESS")}`, which keeps the data");
+        }
+    }
 
     private static IEnumerable<Finding> Kernel() => Environment.IsPrivilegedProcess
         ? KernelFeatures.FindMissing().Select(one => new Finding(DoctorCheck.Kernel, true, one.Problem, one.Remedy))

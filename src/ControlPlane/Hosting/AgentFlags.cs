@@ -35,6 +35,10 @@ internal static class AgentFlags
         "Address at which other nodes reach this one (default: that of the default route's link).",
         ParseAddress);
 
+    public static readonly Setting<IPAddress> ExternalAddress = Table.Add(
+        "node-external-ip", "ADDRESS", "Address at which visitors reach this node, for the status of Ingresses.",
+        ParseAddress);
+
     public static readonly Setting<bool> AlwaysRoute = Table.Switch(
         "always-route", "Create the tunnel to other nodes at once, not when a pod first needs it. `setup` tests it.",
         byDefault: "false");

@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
+using ControlPlane.Cli;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Setup;
@@ -35,6 +37,18 @@ internal sealed class HostBinary(string source, string target)
         Directory.CreateDirectory(Path.GetDirectoryName(target)!);
         AtomicFile.Write(target, File.ReadAllBytes(source), Executable, Durability.PowerLoss);
         return true;
+    }
+
+    /// <summary>
+    /// Resets the SELinux label. A file that was moved into place keeps that of its origin, which systemd may not run.
+    /// </summary>
+    public async Task RelabelAsync()
+    {
+        const string restorecon = "/usr/sbin/restorecon";
+        if (!File.Exists("/sys/fs/selinux/enforce") || !File.Exists(restorecon)) return;
+        var failure = $"cannot reset the SELinux label of {InstalledPath}";
+        var start = new ProcessStartInfo(restorecon, [InstalledPath]);
+        await LocalProgram.RunAsync(start, failure, failure, CancellationToken.None);
     }
 
     private static string HashOf(string[] paths)

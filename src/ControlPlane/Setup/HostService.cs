@@ -41,10 +41,12 @@ internal sealed class HostService
     public static HostService OfServer(SetupState host, HostBinary binary)
     {
         string[] join = host.Peers is null ? [] : ["--join", host.Peers];
+        string[] outside =
+            host.ListensPublicly ? ["--public-listen", $"{host.PublicAddress}:{SetupState.ApiPort}"] : [];
         return new("server", binary, host.Server,
         [
             "--name", host.Name, "--data", SetupState.ServerDirectory, "--listen", host.ApiUrl.Authority,
-            "--peer-listen", host.PeerAddress, .. join,
+            "--peer-listen", host.PeerAddress, .. join, .. outside,
         ]);
     }
 
@@ -53,12 +55,14 @@ internal sealed class HostService
     [
         "--name", host.Name, "--data", SetupState.AgentDirectory, "--node-ip", host.Address,
         "--server", host.IsServer ? $"https://{host.ApiUrl.Authority}" : host.Join!, "--always-route", "true",
+        .. host.PublicAddress is { } outside ? (string[])["--node-external-ip", outside] : [],
     ]);
 
     /// <summary>Installs, enables and starts the service. One that is running and up to date is left alone.</summary>
     public async Task StartAsync(Terminal terminal)
     {
         if (_binary.Install()) terminal.Out.WriteLine($"Installed {_binary.InstalledPath}");
+        await _binary.RelabelAsync();
         var path = InstallCommand.UnitPathOf(_role);
         if (!File.Exists(path) || File.ReadAllText(path) != _unit)
         {

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Agent;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -9,6 +10,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands.Installation;
+using ControlPlane.Doctor;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
@@ -28,7 +30,13 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
     {
         var saved = SetupState.Find();
         var token = await request.ReadTokenAsync(saved, terminal, stop);
-        _host = await request.ResolveAsync(saved, token, stop);
+        _host = await request.ResolveAsync(saved, token, terminal, stop);
+        if (_host.PublicAddress is { } outside)
+        {
+            var reason = HostChecks.IsOwn(outside) ? "on a link of this host" : "on no link, and so needs NAT";
+            terminal.Out.WriteLine($"Outside address, for visitors: {outside}, which is {reason}");
+        }
+
         _checks = new Preflight(_host, request.IgnoresChecks, terminal);
         await _checks.CheckHostAsync(stop);
 
@@ -54,8 +62,12 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
             _host = (_host with { Peers = await membership.AddAsync(stop) }).Save();
         }
 
+        if (_host.MovedFrom is { } former) await MoveServerAsync(admin, former, silent, stop);
         await StartServerAsync(local, stop);
-        if (_host.Join is not null) await membership.PromoteAsync(stop);
+
+        // The server that this one joined through may be gone.
+        var promotion = isJoining ? membership : new ServerMembership(_host, local, terminal, request.Timeout);
+        if (_host.Join is not null) await promotion.PromoteAsync(stop);
         if (!isJoining) await _checks.CheckPodRulesAsync(local, stop);
         var upgrade = new UpgradeSteps(local, terminal);
         if (await upgrade.FindOlderServerAsync(stop) is { } older)
@@ -65,6 +77,8 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
             return;
         }
 
+        var network = new NetworkSteps(_host, local, terminal);
+        await network.PublishAsync(request.PublicName, stop);
         if (OpenNodeCredentials() is null) await JoinNodeAsync(local.Connection.Config, stop);
         var agent = HostService.OfAgent(_host, _binary);
         if (agent.IsUpgrade) _host = (_host with { IngressOutdatedSince = TimeProvider.System.GetUtcNow() }).Save();
@@ -125,6 +139,32 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         return KubeConfig.Load(SetupState.AdminKubeConfigPath).Resolve();
     }
 
+    private async Task MoveServerAsync(ClientConfig admin, string former, Terminal silent, CancellationToken stop)
+    {
+        var formerUrl = SetupState.ApiUrlOf(former);
+        var known = HostAddresses.ServersKnownTo(SetupState.AgentDirectory).Concat(_host.JoinUrls);
+        List<Uri> others = [.. known.Except([formerUrl, _host.ApiUrl])];
+        var server = HostService.OfServer(_host, _binary);
+        if (HostChecks.IsOwn(former))
+        {
+            using var running = new Cluster(admin with { Servers = [formerUrl] }, null, silent);
+            await new UpgradeSteps(running, terminal)
+                .PrepareRestartAsync(_host.Name, server.IsUpgrade, request.IgnoresChecks, stop);
+        }
+
+        // An only server must run before it can record its address.
+        AdminKubeConfig.ReplaceServer(SetupState.AdminKubeConfigPath, formerUrl, _host.ApiUrl);
+        _host = (_host with { Server = _host.Server?.AsUnknown() }).Save();
+        await server.StartAsync(terminal);
+        using var cluster = new Cluster(admin with { Servers = [.. others, _host.ApiUrl] }, null, silent);
+        await new ServerMembership(_host, cluster, terminal, request.Timeout).UpdateAddressAsync(stop);
+        _host = (_host with { Server = server.Wanted, MovedFrom = null }).Save();
+        terminal.Out.WriteLine($"Moved the server from {former} to {_host.Address}");
+        if (others.Count > 0) return;
+        terminal.Out.WriteLine($"On each other node, run: controlplane setup --join https://{_host.ApiUrl.Authority}");
+        terminal.Out.WriteLine($"In kubeconfigs without a public name, replace {former} with {_host.Address}");
+    }
+
     private async Task StartServerAsync(Cluster local, CancellationToken stop)
     {
         var server = HostService.OfServer(_host, _binary);
@@ -160,6 +200,11 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
             return node is { IsReady: true } && node.Status.NodeInfo?.KubeletVersion == $"v{Product.Version}"
                 && lease?.Spec.RenewTime > startedAt;
         }, stop);
+        if (request.PublicAddress is not null && _host.PublicAddress is null)
+        {
+            await new NetworkSteps(_host, cluster, terminal).RemoveExternalAddressAsync(stop);
+        }
+
         await _checks.CheckTunnelAsync(cluster, stop);
         _host = (_host with { Agent = agent.Wanted }).Save();
     }
@@ -184,7 +229,8 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
     {
         if (_host.HasIngressLabel) return;
         var labels = new JsonObject { [BuiltInIngress.NodeLabel] = "true", [Node.ServerLabel] = "true" };
-        var metadata = new JsonObject { ["labels"] = labels };
+        var annotations = await new NetworkSteps(_host, admin, terminal).IngressAnnotationsAsync(stop);
+        var metadata = new JsonObject { ["labels"] = labels, ["annotations"] = annotations };
         var key = new ResourceKey(Node.Resource, null, _host.Name);
         await admin.Client.MergePatchAsync(key, new JsonObject { ["metadata"] = metadata }, stop);
         _host = (_host with { HasIngressLabel = true }).Save();

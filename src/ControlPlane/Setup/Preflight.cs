@@ -28,6 +28,11 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
     /// <summary>Runs the checks of <c>doctor --host</c>, and of the firewall's ports. Needs no cluster.</summary>
     public async Task CheckHostAsync(CancellationToken stop)
     {
+        if (HostChecks.OfAddresses(host).FirstOrDefault() is { } missing)
+        {
+            throw new UserException($"{missing.Problem}; {missing.Remedy}");
+        }
+
         var firewall = CreateFirewallCheck();
         var needsPorts = host.IsServer && !File.Exists(InstallCommand.UnitPathOf("server"));
         Report(
@@ -62,7 +67,8 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
         var names = string.Join(", ", silent.Select(node => node.Metadata.Name));
         Report([new(DoctorCheck.Network, true, $"this node does not reach {names} on the pod network",
             "allow UDP port 4789 between the hosts in both directions, with ufw there by "
-                + $"`ufw allow from {host.Address} to any port 4789 proto udp`")]);
+                + $"`ufw allow from {host.Address} to any port 4789 proto udp`, or with firewalld by "
+                + FirewallCheck.Firewalld("--add-port 4789/udp"))]);
 
         async Task<bool> PingAsync()
         {

@@ -21,6 +21,25 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
     public Task<string> AddAsync(CancellationToken stop) =>
         Retries.WhileAsync(() => TryAddAsync(stop), MemberApi.MayBeTemporary, RetryInterval, timeout, stop);
 
+    /// <summary>Records the server's new peer address, through any server that has a quorum.</summary>
+    public async Task UpdateAddressAsync(CancellationToken stop)
+    {
+        try
+        {
+            await Retries.WhileAsync(TryAsync, IsTemporary, RetryInterval, timeout, stop);
+        }
+        catch (Exception failure) when (IsTemporary(failure))
+        {
+            throw new UserException($"the cluster has not recorded the new address: {failure.Message}. Start a "
+                + "majority of the servers at their old addresses, and run this command again");
+        }
+
+        Task<ListedMember> TryAsync() => MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Put,
+            $"members/{host.Name}", new MemberRequest(PeerAddress: host.PeerAddress), stop);
+
+        static bool IsTemporary(Exception error) => error is IOException || MemberApi.MayBeTemporary(error);
+    }
+
     /// <summary>Promotes the server once it has caught up, unless it has to wait for a third.</summary>
     public async Task PromoteAsync(CancellationToken stop)
     {

@@ -35,7 +35,7 @@ internal static class SetupCommand
         var address = new Option<string?>(AgentFlags.Address.Flag)
         {
             Description = "Address at which other hosts reach this one (default: the one from which it reaches "
-                + "--join, or else that of the default route's link).",
+                + "--join, or else that of the default route's link). Another one moves the host.",
             HelpName = "ADDRESS",
         };
         var ignoreChecks = new Option<bool>("--ignore-checks")
@@ -50,12 +50,14 @@ internal static class SetupCommand
             controlplane setup                                                   # the first host
             controlplane setup --join https://10.0.0.1:6443 --token-file token   # each further one
             """) { join, tokenFile, name, address, ignoreChecks, timeout };
+        var network = new NetworkOptions(command);
         command.SetAction(async (parsed, stop) =>
         {
             var request = new SetupRequest(
                 CheckJoin(parsed.GetValue(join)), parsed.GetValue(tokenFile), CheckName(parsed.GetValue(name)),
                 parsed.GetValue(address) is { } text ? AgentFlags.Address.Parse(text).ToString() : null,
                 parsed.GetValue(ignoreChecks), timeout.Get(parsed));
+            request = network.Apply(request, parsed);
             using var exclusive = Lock();
             await new HostSetup(request, terminal).RunAsync(stop);
             return ExitCode.Success;

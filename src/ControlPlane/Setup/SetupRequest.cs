@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Installation;
+using ControlPlane.Doctor;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Server.Security;
@@ -12,7 +13,16 @@ namespace ControlPlane.Setup;
 internal sealed record SetupRequest(
     string? Join, string? TokenFile, string? Name, string? Address, bool IgnoresChecks, TimeSpan Timeout)
 {
+    /// <summary>The value that removes a public address or name.</summary>
+    public const string None = "none";
+
     private const string StartOver = "To start over, run `controlplane uninstall --delete-data`";
+
+    public string? PublicAddress { get; init; }
+
+    public string? PublicName { get; init; }
+
+    public bool? HasPublicApi { get; init; }
 
     /// <summary>Returns null if none was given, or if its file is gone and the host no longer needs it.</summary>
     public async Task<JoinToken?> ReadTokenAsync(SetupState? saved, Terminal terminal, CancellationToken stop)
@@ -41,10 +51,12 @@ internal sealed record SetupRequest(
 
     /// <summary>Combines the flags with the last run's state. Changes nothing.</summary>
     /// <exception cref="UserException">They contradict what the host already is.</exception>
-    public async Task<SetupState> ResolveAsync(SetupState? saved, JoinToken? token, CancellationToken stop)
+    public async Task<SetupState> ResolveAsync(
+        SetupState? saved, JoinToken? token, Terminal terminal, CancellationToken stop)
     {
         if (saved is null) RequireUnusedHost();
-        if (saved is { HasCredentials: true }) return Continue(saved, token);
+        var choice = new AddressChoice(HostAddresses.All(), terminal);
+        if (saved is { HasCredentials: true }) return WithPublicFlags(Continue(saved, token, choice));
         if (saved is { IsServer: true, IsRegistered: true })
         {
             throw new UserException($"{SetupState.ServerDirectory} has lost its keys. Restore them. {StartOver}");
@@ -66,13 +78,44 @@ internal sealed record SetupRequest(
         var name = Name ?? saved?.Name ?? AgentOptions.DefaultNodeName;
         var state = new SetupState(name, "", token?.IsForServer ?? true, join);
         var source = join is null ? HostAddresses.Default : await PortProbe.ReachApiAsync(state.JoinUrls, stop);
-        var address = Address ?? saved?.Address ?? source;
+        var (address, reason) = (Address ?? saved?.Address) switch
+        {
+            { } given => (given, Address is null ? "an earlier run chose it" : "--node-ip names it"),
+            null when join is not null => (source, "this host reaches the server from it"),
+            null => await choice.ChooseFirstAsync(source, stop),
+        };
         if (Address is null && IPAddress.IsLoopback(IPAddress.Parse(address)))
         {
             throw new UserException("this host has no address for other hosts; configure one, or set --node-ip");
         }
 
-        return state with { Address = address };
+        terminal.Out.WriteLine($"Inside address, for the other hosts: {address}, because {reason}");
+        return WithPublicFlags(state with
+        {
+            Address = address,
+            PublicAddress = saved?.PublicAddress ?? choice.OutsideOf(address),
+            ListensPublicly = saved?.ListensPublicly ?? false,
+        });
+    }
+
+    private SetupState WithPublicFlags(SetupState host)
+    {
+        if (!host.IsServer && (PublicName is not null || HasPublicApi is not null))
+        {
+            throw new InputException("--public-name and --public-api are for servers, and this host is a node");
+        }
+
+        var outside = PublicAddress ?? host.PublicAddress;
+        if (outside == None || outside == host.Address) outside = null;
+        if (HasPublicApi == true && outside is null && !AddressChoice.IsPublic(host.Address))
+        {
+            throw new InputException("--public-api: this host's public address is unknown; add --public-address");
+        }
+
+        // Behind NAT, the API's own listener gets the connections.
+        var listens = outside is not null && (HasPublicApi ?? host.ListensPublicly);
+        if (listens && (HasPublicApi is not null || PublicAddress is not null)) listens = HostChecks.IsOwn(outside!);
+        return host with { PublicAddress = outside, ListensPublicly = listens };
     }
 
     private static void RequireUnusedHost()
@@ -91,24 +134,34 @@ internal sealed record SetupRequest(
         }
     }
 
-    private SetupState Continue(SetupState saved, JoinToken? token)
+    private SetupState Continue(SetupState saved, JoinToken? token, AddressChoice choice)
     {
         if (saved.IsServer && Join is not null && Join != saved.Join)
         {
             var origin = saved.Join is null ? "has created its own cluster" : $"has joined through {saved.Join}";
-            throw new UserException($"--join {Join}: this host {origin}. To keep that, omit the flag. {StartOver}");
+            throw new UserException($"--join {Join}: this host {origin}. Omit the flag: a server finds the others of "
+                + "its cluster by itself, and cannot take its data to another cluster");
         }
 
         if (token is not null && token.IsForServer != saved.IsServer)
         {
             throw new UserException($"this host is a {(saved.IsServer ? "server" : "node")}, and the token is for "
-                + $"the other role. {StartOver}");
+                + $"the other role. To keep its role, omit the token. {StartOver}");
+        }
+
+        if (saved.IsRegistered && Name is not null && Name != saved.Name)
+        {
+            throw new UserException($"--name {Name}: the cluster knows this host as {saved.Name}; omit the flag");
         }
 
         // A node may switch to another server, since the one that it joined through can be removed.
-        var wanted = saved with { Name = Name ?? saved.Name, Address = Address ?? saved.Address };
-        if (wanted == saved || !saved.IsRegistered) return wanted with { Join = Join ?? saved.Join };
-        throw new UserException($"the cluster knows this host as {saved.Name} at {saved.Address}; omit --name and "
-            + $"--node-ip. {StartOver}");
+        var wanted = saved with { Name = Name ?? saved.Name, Join = Join ?? saved.Join };
+        if (Address is null || Address == saved.Address) return wanted;
+        return wanted with
+        {
+            Address = Address,
+            MovedFrom = saved is { IsServer: true, IsRegistered: true } ? saved.MovedFrom ?? saved.Address : null,
+            PublicAddress = saved.PublicAddress ?? choice.OutsideOf(Address),
+        };
     }
 }

@@ -62,6 +62,17 @@ internal sealed class BlankHosts : IAsyncDisposable
         if (!keepsPrivateLink) await OkAsync(number, "ip link delete eth0");
     }
 
+    /// <summary>Returns the TCP ports on which a host listens and that another reaches at an address.</summary>
+    public async Task<string> ReachablePortsAsync(int number, string address, int from)
+    {
+        var ports = await OkAsync(number, "ss -Hltn | awk '{ print $4 }' | sed 's/.*://' | sort -nu | xargs");
+        return await OkAsync(from, $"""
+            for port in {ports.Trim()}; do
+              if timeout 2 bash -c ": < /dev/tcp/{address}/$port" 2>&-; then printf '%s ' $port; fi
+            done
+            """);
+    }
+
     /// <summary>Runs a script as root on a host, and returns all its output.</summary>
     public async Task<string> OkAsync(int number, string script)
     {

@@ -9,6 +9,7 @@ namespace ControlPlane.Conformance.Machines;
 public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
 {
     protected const string Admin = "export KUBECONFIG=/var/lib/controlplane/server/kubeconfig\n";
+    protected const string Alice = "HOME=/run/home KUBECONFIG=alice.kubeconfig controlplane";
     protected const string Agent = "controlplane-agent.service", Server = "controlplane-server.service";
     protected const string Marker = "a-page-of-a-tenant", Unreachable = "unreachable";
 
@@ -87,6 +88,31 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
         var address = Regex.Match(row, @"10\.244\.\d+\.\d+").Value;
         await UntilAsync(host, Fetch(address), Marker);
         return address;
+    }
+
+    /// <summary>Starts the ingress proxy, and waits until the Ingress has an address.</summary>
+    protected async Task AssertIngressAtAsync(string address)
+    {
+        await ApplyAsync("""
+            apiVersion: networking.k8s.io/v1
+            kind: Ingress
+            metadata: {name: web}
+            spec:
+              rules:
+              - host: web.test
+                http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: web, port: {number: 8080}}}}]}
+            ---
+            {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 8080}]}}
+            """);
+        await UntilAsync(1, $"{Admin}controlplane get ingress web", $@"{Regex.Escape(address)}\b");
+    }
+
+    /// <summary>Gives a host a user's kubeconfig for <see cref="Alice"/>, and returns its first server.</summary>
+    protected async Task<string> AddUserAsync(int laptop)
+    {
+        await AdminAsync("controlplane user add alice --role view --namespace default");
+        Copy("alice.kubeconfig", laptop);
+        return Regex.Match(await AdminAsync("cat alice.kubeconfig"), @"server: (\S+)").Groups[1].Value;
     }
 
     protected Task<string> DenyIngressAsync() =>

@@ -7,7 +7,7 @@ using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>Runs the tutorial on three blank hosts, with mocks for Docker Hub, Slack and a CA.</summary>
+/// <summary>Runs the tutorial on hosts with two links, with mocks for Docker Hub, Slack and a CA.</summary>
 public sealed class SharedClusterTests : IAsyncDisposable
 {
     private const string Admin = "export KUBECONFIG=/var/lib/controlplane/server/kubeconfig\n";
@@ -41,7 +41,8 @@ public sealed class SharedClusterTests : IAsyncDisposable
     [Trait("Part", "tutorial")]
     public async Task Three_empty_hosts_get_an_app_with_a_database_and_a_second_team()
     {
-        await _hosts.StartAsync(3);
+        await _hosts.StartAsync(4);
+        for (var host = 1; host <= 4; host++) await _hosts.AddPublicLinkAsync(host, keepsPrivateLink: host < 4);
         using var hub = new FakeRegistry();
         hub.Add("library/busybox", BusyBoxImage.Build());
         var (postgres, _) = DatabaseImages.AddTo(hub);
@@ -72,6 +73,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
             () => RunAsync("kubectl get crd -o name"), kinds => kinds.Contains("websites.example.dev"), Timeout);
         Assert.Contains("https://10.0.0.1:8443/#", await RunAsync(_blocks.Dequeue()));
         Assert.Contains("<html", await RunAsync("curl -sfk https://10.0.0.1:8443/"));
+        Assert.Equal("80 443 ", await _hosts.ReachablePortsAsync(1, "198.51.100.1", from: 4));
         Assert.Empty(_blocks);
     }
 
@@ -111,6 +113,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
             {commands.Replace("databases:", "from: busybox\ndatabases:")}
             """);
         Assert.Contains($"PostgreSQL {postgres}", printed);
+        Assert.Contains("must resolve to 198.51.100.", printed);
         var pods = await RunAsync("kubectl get pods -o wide");
         Assert.Equal(3, Regex.Matches(pods, @"shop-web.*(host-\d)").DistinctBy(pod => pod.Groups[1].Value).Count());
 

@@ -10,7 +10,6 @@ public sealed class AddressParserTests
     {
         // Constants, and addresses that this program has formatted.
         ["ApiAddress"] = 1,
-        ["FirewallCheck"] = 1,
         ["HostFirewall"] = 1,
         ["HostInspector"] = 1,
         ["Http2Forwarder"] = 1,

@@ -136,6 +136,15 @@ public sealed class FirewallCheckTests
     }
 
     [Fact]
+    public void Users_of_firewalld_get_its_commands()
+    {
+        const string trust = "--zone trusted --add-source 10.244.0.0/16";
+        string[] changes = ["--add-port 4789/udp", "--add-port 7000/tcp", trust, trust];
+        Assert.Equal(changes.Select(change => $"firewall-cmd --permanent {change} && firewall-cmd --reload"),
+            Run(Server, NftablesParser.Parse(Zones)).Select(finding => finding.Remedy.Split('`')[1]));
+    }
+
+    [Fact]
     public void Rules_are_evaluated_for_the_clusters_own_pod_range()
     {
         const string rules = "-A FORWARD -s 172.20.0.0/16 -j ACCEPT\n-A FORWARD -j REJECT";

@@ -18,7 +18,7 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
     private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan GraceMax = TimeSpan.FromDays(1);
 
-    public IReadOnlyList<Uri> Servers => cluster.Connection.Config.Servers;
+    public IReadOnlyList<Uri> Servers => cluster.ServersForKubeConfig;
 
     public async Task<T> CallAsync<T>(string action, KeysRequest request) =>
         AdministrationBodies.ReadResponse<T>(await SendAsync(action, request));

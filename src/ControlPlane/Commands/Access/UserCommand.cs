@@ -81,7 +81,7 @@ internal static class UserCommand
         if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
         var home = await users.DefaultNamespaceAsync(
             user, roleName, @namespace, DefaultNamespaceOf(path), cancellationToken);
-        var servers = cluster.Connection.Config.Servers;
+        var servers = cluster.ServersForKubeConfig;
         Write(path, KubeConfigWriter.ToYaml(
             "controlplane", user, servers, authority, token: token, @namespace: home));
         terminal.Out.WriteLine($"user {user} has the role {roleName} in "

@@ -58,6 +58,7 @@ internal static class AgentCommand
                 Logger = log,
                 Reservation = ReservationOf(given),
                 AlwaysRoutes = given.Get(AgentFlags.AlwaysRoute),
+                ExternalAddress = given.Find(AgentFlags.ExternalAddress),
             };
             if (count is not null) options = Simulated(options, count.Value);
             else OomScore.ProtectThisProcess();

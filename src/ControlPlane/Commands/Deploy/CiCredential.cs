@@ -37,7 +37,7 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
 
         // Nobody has the token yet, so no unrestricted pod can be created before this.
         foreach (var @namespace in namespaces) await RestrictPodsAsync(@namespace);
-        var servers = _cluster.Connection.Config.Servers;
+        var servers = _cluster.ServersForKubeConfig;
         var kubeconfig = KubeConfigWriter.ToYaml(
             "controlplane", key.Name, servers, authority, token: token, @namespace: namespaces[0]);
         app.Terminal.WriteSecret(kubeconfig.TrimEnd().Split('\n'));

@@ -34,6 +34,15 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     /// <summary>The server's <c>--join</c>. Null until it is a member, and on the first host.</summary>
     public string? Peers { get; init; }
 
+    /// <summary>Where visitors reach the host, on a link or through NAT. Null if it has no second address.</summary>
+    public string? PublicAddress { get; init; }
+
+    /// <summary>Whether the API also listens on <see cref="PublicAddress"/>.</summary>
+    public bool ListensPublicly { get; init; }
+
+    /// <summary>A server's last address, until the cluster has recorded the new one. Else null.</summary>
+    public string? MovedFrom { get; init; }
+
     /// <summary>Whether the node was labeled. That happens once, so that an administrator can undo it.</summary>
     public bool HasIngressLabel { get; init; }
 
@@ -46,7 +55,7 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     /// <summary>What the agent was last started with. Null before its first start.</summary>
     public StartedUnit? Agent { get; init; }
 
-    public Uri ApiUrl => new($"https://{Address}:{ApiPort}");
+    public Uri ApiUrl => ApiUrlOf(Address);
 
     public string PeerAddress => $"{Address}:{PeerPort}";
 
@@ -55,8 +64,10 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     /// <summary>Whether the host belongs to a cluster, after which it needs no token and its role is fixed.</summary>
     public bool HasCredentials => IsServer ? PkiDirectory.ExistsIn(ServerDirectory) : HasNodeCertificate;
 
-    /// <summary>Whether the cluster knows the host's name and address, after which they are fixed.</summary>
+    /// <summary>Whether the cluster knows the host's name and address, after which the name is fixed.</summary>
     public bool IsRegistered => IsServer ? Peers is not null || Server is not null || HasStore : HasNodeCertificate;
+
+    public static Uri ApiUrlOf(string address) => new($"https://{address}:{ApiPort}");
 
     /// <summary>Returns null if <c>setup</c> has not run on this host.</summary>
     /// <exception cref="UserException">The file is damaged.</exception>
@@ -70,6 +81,9 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
             return new(name, json.Text("address"), json.Flag("isServer") == true, json.TextOrNull("join"))
             {
                 Peers = json.TextOrNull("peers"),
+                PublicAddress = json.TextOrNull("publicAddress"),
+                ListensPublicly = json.Flag("listensPublicly") == true,
+                MovedFrom = json.TextOrNull("movedFrom"),
                 HasIngressLabel = json.Flag("hasIngressLabel") == true,
                 IngressOutdatedSince = json?["ingressOutdatedSince"]?.GetValue<DateTimeOffset>(),
                 Server = StartedUnit.Parse(json.Object("server")),
@@ -110,6 +124,9 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
             ["isServer"] = IsServer,
             ["join"] = Join,
             ["peers"] = Peers,
+            ["publicAddress"] = PublicAddress,
+            ["listensPublicly"] = ListensPublicly,
+            ["movedFrom"] = MovedFrom,
             ["hasIngressLabel"] = HasIngressLabel,
             ["ingressOutdatedSince"] = IngressOutdatedSince,
             ["server"] = Server?.ToJson(),

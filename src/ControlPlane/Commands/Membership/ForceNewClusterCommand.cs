@@ -93,6 +93,14 @@ internal static class ForceNewClusterCommand
         }
 
         output.WriteLine($"  the old data is in {report.KeptDirectory}; delete it once the cluster is healthy");
+
+        // `setup` keeps its state beside the directory, and runs the server in a unit.
+        if (File.Exists(Path.Combine(data, "..", "setup.json")))
+        {
+            output.WriteLine("Start it with: controlplane setup");
+            return;
+        }
+
         output.WriteLine($"Start it with: controlplane server --name {name} --data {data} --listen HOST:PORT "
             + $"--peer-listen {report.PeerAddress}");
     }

@@ -14,11 +14,13 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
 {
     private const string PodLink = "cp000000000000", Tunnel = "controlplane0";
 
-    private static readonly IPNetwork[] PrivateRanges =
-        Array.ConvertAll(["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"], range => IPNetwork.Parse(range));
-
     /// <summary>The network of <see cref="Address"/>.</summary>
     public IPNetwork Subnet { get; init; } = new(Address, 32);
+
+    private bool IsPrivate => Address.GetAddressBytes() is [10, ..] or [172, >= 16 and < 32, ..] or [192, 168, ..];
+
+    /// <summary>Returns the quoted commands that make a lasting change to firewalld.</summary>
+    public static string Firewalld(string change) => $"`firewall-cmd --permanent {change} && firewall-cmd --reload`";
 
     public IEnumerable<Finding> OfPorts(IReadOnlyList<FirewallTable> tables)
     {
@@ -37,6 +39,7 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
             if (BlockerOf(tables, packet) is not { } blocker) continue;
             var remedy = isPublic ? $"allow it, with ufw by `ufw allow {port}/{protocol}`"
                 : $"allow it for all hosts, with ufw by `ufw allow from {Hosts()} to any port {port} proto {protocol}`";
+            if (IsFirewalld(blocker)) remedy = $"allow it by {Firewalld($"--add-port {port}/{protocol}")}";
             yield return new(DoctorCheck.Ports, IsError: !isPublic && !IsAlone,
                 $"{protocol.ToUpperInvariant()} port {port}, for {purpose}, is blocked by {blocker}", remedy);
         }
@@ -47,21 +50,25 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
         var local = ApiAddresses.Address(Ipv4Range.AddressOf(pods.First + 2))!;
         var remote = ApiAddresses.Address(Ipv4Range.AddressOf(pods.First + 3))!;
         var outbound = new Packet("forward", "tcp", 8080, local, remote, PodLink, Tunnel) { IsFromOrToPod = true };
+        var trust = $"accept it by {Firewalld($"--zone trusted --add-source {pods}")}";
         var inbound = outbound with { Source = remote, Destination = local, In = Tunnel, Out = PodLink };
         if (BlockerOf(tables, outbound, inbound) is { } forwarding)
         {
             yield return new(DoctorCheck.Network, true, $"traffic between pods is blocked by {forwarding}",
-                $"accept forwarded traffic from and to {pods} before it, with ufw by `ufw route allow from {pods}` "
-                    + $"and `ufw route allow to {pods}`");
+                IsFirewalld(forwarding) ? trust : $"accept forwarded traffic from and to {pods} before it, with ufw "
+                    + $"by `ufw route allow from {pods}` and `ufw route allow to {pods}`");
         }
 
         var query = new Packet("input", "udp", 53, local, Address, PodLink) { IsFromOrToPod = true };
         if (BlockerOf(tables, query) is { } input)
         {
             yield return new(DoctorCheck.Network, true, $"pods' DNS queries to this host are blocked by {input}",
-                $"accept input from {pods} before it, with ufw by `ufw allow from {pods}`");
+                IsFirewalld(input) ? trust
+                    : $"accept input from {pods} before it, with ufw by `ufw allow from {pods}`");
         }
     }
+
+    private static bool IsFirewalld(string blocker) => blocker.EndsWith(" firewalld)", StringComparison.Ordinal);
 
     private static string? BlockerOf(IReadOnlyList<FirewallTable> tables, params Packet[] packets) =>
         packets.SelectMany(packet => tables.Select(table => table.FindBlocker(packet)))
@@ -70,7 +77,7 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
     // The tunnel has no authentication, so never suggest a public network, which has other tenants' hosts.
     private string Hosts()
     {
-        var isPrivate = Subnet.PrefixLength < 32 && PrivateRanges.Any(range => range.Contains(Address));
+        var isPrivate = Subnet.PrefixLength < 32 && IsPrivate;
         if (isPrivate && (Peer is null || Subnet.Contains(Peer))) return $"{Subnet}";
         return Peer?.ToString() ?? "ADDRESS";
     }

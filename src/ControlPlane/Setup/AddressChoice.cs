@@ -1,0 +1,51 @@
+using System.Net;
+using ControlPlane.Cli;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Setup;
+
+/// <summary>Chooses among the addresses of a host that is not set up yet.</summary>
+internal sealed class AddressChoice(IReadOnlyList<(string Link, string Address)> addresses, Terminal terminal)
+{
+    // RFC 1918, RFC 6598 (which VPNs use) and loopback.
+    private static readonly IPNetwork[] PrivateRanges = Array.ConvertAll(
+        ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8"],
+        range => ApiAddresses.Range(range)!.Value);
+
+    public static bool IsPublic(string address) =>
+        ApiAddresses.Address(address) is { } parsed && !PrivateRanges.Any(range => range.Contains(parsed));
+
+    /// <summary>Returns the public address of a host whose inside address is private, or null.</summary>
+    public string? OutsideOf(string inside) =>
+        IsPublic(inside) ? null : addresses.Select(one => one.Address).FirstOrDefault(IsPublic);
+
+    /// <summary>Returns the inside address of a cluster's first host. Only a person is asked.</summary>
+    /// <param name="usual">The address of the default route's link.</param>
+    public async Task<(string Address, string Reason)> ChooseFirstAsync(string usual, CancellationToken stop)
+    {
+        const string reason = "its link has the default route";
+
+        // A private address on the public link, such as DigitalOcean's anchor IP, does not lead to other hosts.
+        var others = addresses.Where(one => !IsPublic(one.Address))
+            .OrderBy(one => addresses.Contains((one.Link, usual))).ToList();
+        if (!IsPublic(usual) || others.Count == 0) return (usual, reason);
+        var suggested = others[0].Address;
+        var listed = string.Join(", ", others.Select(one => $"{one.Address} on {one.Link}"));
+        if (!terminal.CanPrompt)
+        {
+            terminal.Error.WriteLine($"warning: the cluster uses the public address {usual}, although this host also "
+                + $"has {listed}. To use the private network, run: controlplane setup --node-ip {suggested}");
+            return (usual, reason);
+        }
+
+        terminal.Error.WriteLine($"This host has the public address {usual}, and {listed}.");
+        terminal.Error.Write($"At which do the cluster's other hosts reach it? [{suggested}] ");
+
+        // A read of the console ignores cancellation.
+        var typed = (await Task.Run(terminal.In.ReadLine, stop).WaitAsync(stop))?.Trim();
+        var chosen = typed == "" ? suggested : typed;
+        if (chosen is not null && addresses.Any(one => one.Address == chosen)) return (chosen, "you chose it");
+        throw new UserException($"\"{typed}\" is none of these addresses; nothing was changed. Set --node-ip");
+    }
+}

@@ -1,0 +1,59 @@
+using System.CommandLine;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Setup;
+
+/// <summary>The flags of <c>setup</c> for hosts on the Internet.</summary>
+internal sealed class NetworkOptions
+{
+    private readonly Option<string?> _address = new("--public-address")
+    {
+        Description = "IPv4 address at which visitors reach this host, also through NAT, or `none` (default: a public "
+            + "one on its links).",
+        HelpName = "ADDRESS",
+    };
+    private readonly Option<string?> _name = new("--public-name")
+    {
+        Description = "DNS name of all servers, for their certificates and new kubeconfigs, or `none`.",
+        HelpName = "NAME",
+    };
+    private readonly Option<bool?> _api = new("--public-api")
+    {
+        Description = "Let this server's API also listen on the public address. `--public-api false` ends that.",
+    };
+
+    public NetworkOptions(Command command)
+    {
+        command.Add(_address);
+        command.Add(_name);
+        command.Add(_api);
+    }
+
+    public SetupRequest Apply(SetupRequest request, ParseResult parsed)
+    {
+        var address = parsed.GetValue(_address);
+        if (address is not (null or SetupRequest.None) && !IsUnicast(address))
+        {
+            throw new InputException($"--public-address {address}: specify an IPv4 address, such as 198.51.100.7. "
+                + "For a DNS name, use --public-name");
+        }
+
+        var name = parsed.GetValue(_name)?.ToLowerInvariant();
+        if (name is not null && !PublicAddresses.IsValidHost(name))
+        {
+            throw new InputException($"--public-name {name}: specify only a DNS name, such as cluster.example.com");
+        }
+
+        return request with
+        {
+            PublicAddress = address,
+            PublicName = name,
+            HasPublicApi = parsed.GetValue(_api),
+        };
+    }
+
+    private static bool IsUnicast(string text) => ApiAddresses.Ipv4Address(text) is { } address
+        && $"{address}" == text && address.GetAddressBytes()[0] is not (0 or 127 or >= 224);
+}
