@@ -31,6 +31,9 @@ public static class HostAddresses
         ];
     }
 
+    /// <inheritdoc cref="WireGuardLink.FindObstacle"/>
+    public static string? FindEncryptionObstacle() => WireGuardLink.FindObstacle();
+
     /// <summary>Returns the servers that the agent of a data directory last knew.</summary>
     public static IReadOnlyList<Uri> ServersKnownTo(string data) => KnownServers.ReadCache(data, configured: null);
 

@@ -32,7 +32,7 @@ internal sealed class HostNetworking(
     private readonly NftablesRules _rules = new(Path.GetFullPath(data), time, logger);
     private readonly PodLinks _links = new();
     private readonly HostFirewall _firewall = new();
-    private readonly NodeTunnel _tunnel = new(nodeAddress);
+    private readonly NodeTunnel _tunnel = new(nodeAddress, new WireGuardLink(new NetworkCache(data).WireGuardKeyPath));
     private readonly DnsResolver _resolver = new(DnsResolver.HostServers, time);
     private readonly Lock _starting = new();
     private readonly NetworkCache _cache = new(data);
@@ -54,6 +54,9 @@ internal sealed class HostNetworking(
 
     public NodeBudgets Budgets { get; } = new(new NetworkCache(data));
 
+    /// <inheritdoc cref="WireGuardLink.PublicKey"/>
+    public string? PublicKey => _tunnel.PublicKey;
+
     public NetworkCache Cache => _cache;
 
     public PolicyEnforcer Policies => LazyInitializer.EnsureInitialized(
@@ -67,7 +70,7 @@ internal sealed class HostNetworking(
     [
         ("the NetworkPolicy rules", Policies.Repair),
         ("the rules for Services, DNS and the tunnel", _rules.Repair),
-        ("the tunnel and its routes", _tunnel.Repair),
+        ("the tunnel and its routes", RepairTunnel),
         ("the links and routes of pods",
             () => _range is { } range && _links.Repair(range, _tunnel.PodMtu, _rules.Warning is null)),
         ("net.ipv4.ip_forward", () => _needsForwarding && EnableIpForwarding()),
@@ -92,7 +95,8 @@ internal sealed class HostNetworking(
     public string? Warning => Join(PodWarning, Policies.BudgetWarning);
 
     // Omits the budgets of policies, which concern only their own namespaces.
-    private string? PodWarning => Join(_warning ?? _rules.Warning, _firewall.Warning, Policies.Warning);
+    private string? PodWarning =>
+        Join(_warning ?? _rules.Warning, _firewall.Warning, Policies.Warning, _tunnel.Warning);
 
     /// <summary>Adopts the tunnel of an earlier agent, which needs its guard even if no pod is left.</summary>
     public void Start()
@@ -163,11 +167,19 @@ internal sealed class HostNetworking(
     }
 
     /// <summary>Updates the routes to pods on other nodes.</summary>
-    /// <exception cref="NetlinkException">The update failed.</exception>
-    public void SetNodes(IReadOnlyList<Node> nodes)
+    /// <param name="isEncrypted">The cluster's setting, or null to keep the last known.</param>
+    /// <exception cref="IOException">The update failed.</exception>
+    public void SetNodes(IReadOnlyList<Node> nodes, bool? isEncrypted)
     {
-        _cache.Save(nodes);
-        ApplyNodes(nodes, isAdopted: false);
+        try
+        {
+            ApplyNodes(nodes, isAdopted: false, isEncrypted);
+        }
+        finally
+        {
+            // After the key's file, without which a restarted agent would reach these nodes in plain text.
+            _cache.Save(nodes);
+        }
     }
 
     /// <summary>Applies the cluster's address ranges, as read from the API.</summary>
@@ -349,26 +361,34 @@ internal sealed class HostNetworking(
                 _rules.Adopt("load-balancers", range, [.. _cache.LoadBalancers]);
                 if (!_hasTunnel && _cache.Nodes is { } nodes) ApplyNodes(nodes, isAdopted: false);
             }
-            catch (NetlinkException)
+            catch (IOException)
             {
                 // The same failure occurs with live data and is logged then.
             }
         }
     }
 
-    private void ApplyNodes(IReadOnlyList<Node> nodes, bool isAdopted)
+    private void ApplyNodes(IReadOnlyList<Node> nodes, bool isAdopted, bool? isEncrypted = null)
     {
         lock (_starting)
         {
+            _tunnel.SetEncryption(isEncrypted ?? _tunnel.IsEncrypted, nodes);
             if (_range is not { } range) return;
             var peers = NodeTunnel.PeersOf(nodes, NodeAddress, range, _cluster);
 
             // A single-node cluster gets no tunnel.
             if (peers.Count == 0 && !_hasTunnel) return;
             _hasTunnel = true;
-            Senders.Set(range, peers, isAdopted);
+            _tunnel.RemovePlainLink();
+            Senders.Set(range, peers, _tunnel.IsEncrypted, isAdopted);
             _tunnel.Set(range, peers);
         }
+    }
+
+    // Not during a change of the encryption, when the link would precede its guard.
+    private bool RepairTunnel()
+    {
+        lock (_starting) return _tunnel.Repair();
     }
 
     private void ApplyClusterPods()

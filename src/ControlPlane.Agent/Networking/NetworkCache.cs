@@ -28,6 +28,8 @@ internal sealed class NetworkCache(string data)
 
     public IReadOnlyList<Node>? Nodes => Load<Node>();
 
+    public string WireGuardKeyPath => Path.Combine(_directory, "wireguard.key");
+
     public ClusterRanges Ranges =>
         CacheFile.Read(PathOf("ranges"), json => ClusterRanges.Read(json.AsObject())) ?? ClusterRanges.Default;
 
@@ -122,7 +124,7 @@ internal sealed class NetworkCache(string data)
     // Omit conditions, so that heartbeats cause no writes.
     public void Save(IEnumerable<Node> nodes) => Write(nodes.Select(node => new Node
     {
-        Metadata = Trim(node.Metadata),
+        Metadata = Trim(node.Metadata) with { Annotations = node.Metadata.Annotations },
         Spec = new() { PodCIDR = node.Spec.PodCIDR },
         Status = new() { Addresses = node.Status.Addresses },
     }));

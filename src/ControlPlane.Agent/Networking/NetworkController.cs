@@ -7,6 +7,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Client;
 using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
 using ControlPlane.Platform;
@@ -107,7 +108,8 @@ internal sealed class NetworkController(
         tasks.Run("node-routes", stopping => SyncLoopAsync(network.WhenRouted, group =>
         {
             var nodes = group.Watch(CompactQuery.Nodes);
-            return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), stopping));
+            var switches = group.Watch(ClusterFeature.Key);
+            return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), switches, stopping));
         }, "pods on other nodes", stopping));
     }
 
@@ -134,7 +136,7 @@ internal sealed class NetworkController(
     }
 
     // A range added to the cluster matters only once a node's pod CIDR is allocated from it.
-    private async Task SetNodesAsync(List<Node> nodes, CancellationToken cancellationToken)
+    private async Task SetNodesAsync(List<Node> nodes, Informer switches, CancellationToken cancellationToken)
     {
         var foreign = nodes.Select(node => node.Spec.PodCIDR)
             .Where(text => text is not null && !network.Cluster.IsNodeRange(text)).ToHashSet();
@@ -144,7 +146,29 @@ internal sealed class NetworkController(
         }
 
         _foreignRanges = foreign;
-        network.SetNodes(nodes);
+        var settings = switches.HasSynced ? switches.Views<ConfigMap>().FirstOrDefault()
+            : await ReadSwitchesAsync(cancellationToken);
+
+        // Deleting the ConfigMap does not end the encryption.
+        network.SetNodes(nodes, settings is null ? null : PodEncryption.IsEnabledIn(settings.Data));
+        var own = nodes.Find(node => node.Metadata.Name == network.NodeName);
+        if (own is null || WireGuardLink.KeyOf(own) == network.PublicKey) return;
+        var annotations = new JsonObject { [PodEncryption.KeyAnnotation] = network.PublicKey };
+        var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
+        await client.MergePatchAsync(new(Node.Resource, null, network.NodeName), patch, cancellationToken);
+    }
+
+    private async Task<ConfigMap?> ReadSwitchesAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await client.FindAsync<ConfigMap>(ClusterFeature.Key, cancellationToken);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            // The server is of a release that cannot encrypt.
+            return null;
+        }
     }
 
     /// <param name="watch">
@@ -205,12 +229,12 @@ internal sealed class NetworkController(
             await apply();
             return true;
         }
-        catch (NetlinkException rejection)
+        catch (IOException rejection)
         {
             logger.LogWarning("{Goal} cannot be reached from this node: {Reason}", subject, rejection.Message);
-            return rejection.IsPermanent;
+            return rejection is NetlinkException { IsPermanent: true };
         }
-        catch (Exception error)
+        catch (Exception error) when (!tasks.Stopping.IsCancellationRequested)
         {
             logger.LogError(error, "failed to update the rules for {Goal}; retrying", subject);
             return false;

@@ -8,11 +8,11 @@ using ControlPlane.Client;
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>
-/// Encapsulates traffic to pods on other nodes in VXLAN, so that the underlying network needs no routes to pods (ADR
-/// 48).
+/// Encapsulates traffic to pods on other nodes in VXLAN or WireGuard, so that the underlying network needs no routes
+/// to pods (ADR 48).
 /// </summary>
 /// <param name="nodeAddress">The address at which other nodes reach this one.</param>
-internal sealed class NodeTunnel(IPAddress nodeAddress)
+internal sealed class NodeTunnel(IPAddress nodeAddress, WireGuardLink? wireGuard = null)
 {
     public const string Link = "controlplane0";
     public const int Port = 4789;
@@ -27,6 +27,14 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
     private bool _isClosed;
 
     public static bool Exists => NetworkSyscalls.FindLink(Link) != 0;
+
+    public bool IsEncrypted => wireGuard is { IsEnabled: true };
+
+    /// <inheritdoc cref="WireGuardLink.PublicKey"/>
+    public string? PublicKey => wireGuard?.PublicKey;
+
+    /// <summary>Why encryption does not work, or null.</summary>
+    public string? Warning { get; private set; }
 
     /// <summary>The address of each other node, by its pod CIDR.</summary>
     public IReadOnlyDictionary<IPNetwork, IPAddress> Peers => _peers;
@@ -45,7 +53,7 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
             .Where(size => size > 0).DefaultIfEmpty(defaultMtu).Min();
     }
 
-    public int PodMtu() => UnderlayMtu() - HeaderBytes;
+    public int PodMtu() => UnderlayMtu() - (IsEncrypted ? WireGuardLink.HeaderBytes : HeaderBytes);
 
     /// <summary>Returns an address if this host can send from it to others, and otherwise null.</summary>
     public static IPAddress? OnLink(IPAddress address)
@@ -85,6 +93,25 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
         return peers;
     }
 
+    /// <summary>Takes effect at the next <see cref="Set"/>.</summary>
+    public void SetEncryption(bool isEnabled, IEnumerable<Node> nodes)
+    {
+        lock (_lock)
+        {
+            wireGuard?.SetEnabled(isEnabled);
+            if (isEnabled) wireGuard?.SetKeys(nodes);
+        }
+    }
+
+    /// <summary>Removes a VXLAN link if the cluster encrypts. Call it before that link loses its guard.</summary>
+    public void RemovePlainLink()
+    {
+        lock (_lock)
+        {
+            if (IsEncrypted) RemoveOtherKind();
+        }
+    }
+
     /// <summary>Updates the link and its routes.</summary>
     /// <param name="own">This node's pod CIDR.</param>
     /// <exception cref="NetlinkException">The update failed.</exception>
@@ -97,7 +124,10 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
             _own = own;
             _peers = peers;
             using var socket = NetlinkSocket.ForRoutes();
-            SetVxlan(socket, isFirst);
+            RemoveOtherKind();
+            if (IsEncrypted) SetWireGuard();
+            else SetVxlan(socket, isFirst);
+            Warning = null;
             var link = NetworkSyscalls.FindLink(Link);
             socket.SetMtu(link, PodMtu());
             socket.SetUp(link);
@@ -147,8 +177,30 @@ internal sealed class NodeTunnel(IPAddress nodeAddress)
         using var socket = NetlinkSocket.ForRoutes();
         var link = NetworkSyscalls.FindLink(Link);
         if (_peers.Keys.Except(socket.ListRoutes()[link]).Any()) return false;
+        if (IsEncrypted) return true;
         return socket.ListNeighbors(link, isFdb: true).IsSupersetOf(_peers.Values)
             && socket.ListNeighbors(link, isFdb: false).IsSupersetOf(_peers.Keys.Select(range => range.BaseAddress));
+    }
+
+    private void RemoveOtherKind()
+    {
+        using var socket = NetlinkSocket.ForRoutes();
+        if (!Exists || socket.IsVxlan(Link) != IsEncrypted) return;
+        socket.RemoveLink(Link);
+        socket.Send();
+    }
+
+    private void SetWireGuard()
+    {
+        try
+        {
+            wireGuard!.Set(_peers);
+        }
+        catch (IOException failure)
+        {
+            Warning = $"Pods cannot reach other nodes, because their traffic must be encrypted: {failure.Message}.";
+            throw;
+        }
     }
 
     private void SetVxlan(NetlinkSocket socket, bool isFirst)

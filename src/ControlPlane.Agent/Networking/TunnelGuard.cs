@@ -26,12 +26,22 @@ internal sealed record TunnelGuard(
     /// <summary>The name prefixes of pods' links: the built-in runtime's, and the ptp plug-in's.</summary>
     public static IReadOnlyList<string> PodLinks { get; } = ["cp", "veth"];
 
+    /// <summary>Whether the link is WireGuard, which authenticates its senders itself.</summary>
+    public bool IsEncrypted { get; init; }
+
     public bool IsSameAs(TunnelGuard? other) => other is not null && Equals(Destination, other.Destination)
+        && IsEncrypted == other.IsEncrypted
         && Challenge == other.Challenge && Senders.SetEquals(other.Senders) && Ranges.SetEquals(other.Ranges);
 
     /// <param name="own">This node's pod CIDR.</param>
     public void AddTo(NftablesBatch batch, IPNetwork own, IReadOnlyList<IPNetwork> clusterPods)
     {
+        if (IsEncrypted)
+        {
+            AddLeakGuard(batch, own, clusterPods);
+            return;
+        }
+
         AddSenderCheck(batch);
         AddRollbackException(batch, clusterPods);
         batch.AddRule(Chain, rule => rule.Drop());
@@ -63,6 +73,22 @@ internal sealed record TunnelGuard(
             require(rule);
             rule.Drop();
         });
+    }
+
+    // While the link or a route is missing, the default route would take these packets in plain text.
+    private static void AddLeakGuard(NftablesBatch batch, IPNetwork own, IReadOnlyList<IPNetwork> clusterPods)
+    {
+        batch.AddChain(Chain, "filter", NetfilterHook.Postrouting, 0);
+        foreach (var pods in clusterPods)
+        {
+            batch.AddRule(Chain, rule =>
+            {
+                rule.RequireDestination(pods);
+                rule.RequireDestination(own, isIn: false);
+                rule.RequireOtherOutput(NodeTunnel.Link);
+                rule.Drop();
+            });
+        }
     }
 
     // Another overlay can share the port.

@@ -23,6 +23,7 @@ internal sealed class TunnelSenders(IPAddress nodeAddress, NftablesRules rules, 
     private readonly Dictionary<IPAddress, TimeSpan> _droppedAt = [];
     private Dictionary<IPNetwork, IPAddress> _peers = [];
     private IPNetwork _own;
+    private bool _isEncrypted;
     private byte[]? _challenge;
     private TimeSpan _nextSearch;
 
@@ -40,11 +41,12 @@ internal sealed class TunnelSenders(IPAddress nodeAddress, NftablesRules rules, 
     /// <summary>Updates the guard. Call it before the tunnel gets the same peers.</summary>
     /// <param name="isAdopted">Whether the kernel already has a guard from these peers.</param>
     /// <exception cref="NetlinkException">The update failed.</exception>
-    public void Set(IPNetwork own, Dictionary<IPNetwork, IPAddress> peers, bool isAdopted)
+    public void Set(IPNetwork own, Dictionary<IPNetwork, IPAddress> peers, bool isEncrypted, bool isAdopted)
     {
         lock (_lock)
         {
             _own = own;
+            _isEncrypted = isEncrypted;
             _peers = peers;
             var gone = _aliases.Keys.Except(peers.Values).ToList();
             gone.ForEach(node => _aliases.Remove(node));
@@ -115,6 +117,6 @@ internal sealed class TunnelSenders(IPAddress nodeAddress, NftablesRules rules, 
         // The route to a deleted node outlasts this call.
         var ranges = _peers.Keys.Concat(NodeTunnel.RoutedRanges()).ToHashSet();
         var guard = new TunnelGuard(NodeTunnel.OnLink(nodeAddress), Allowed.ToHashSet(), ranges, _challenge);
-        rules.SetGuard(_own, guard, isAdopted);
+        rules.SetGuard(_own, guard with { IsEncrypted = _isEncrypted }, isAdopted);
     }
 }

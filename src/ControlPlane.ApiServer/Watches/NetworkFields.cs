@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
@@ -27,7 +28,9 @@ internal static class NetworkFields
 
     public static Record OfNode(Record record) => Edit(record, static node =>
     {
-        Retain(node.Object("metadata"), "name", "creationTimestamp");
+        Retain(node.Object("metadata"), "name", "creationTimestamp", "annotations");
+        Retain(node.Object("metadata", "annotations"), PodEncryption.KeyAnnotation);
+        if (node.Object("metadata", "annotations") is { Count: 0 }) node.Metadata().Remove("annotations");
         Retain(node.Object("spec"), "podCIDR");
         Retain(node.Object("status"), "addresses");
     });

@@ -68,6 +68,8 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         // The server that this one joined through may be gone.
         var promotion = isJoining ? membership : new ServerMembership(_host, local, terminal, request.Timeout);
         if (_host.Join is not null) await promotion.PromoteAsync(stop);
+        var network = new NetworkSteps(_host, local, terminal);
+        await network.SetEncryptionAsync(request.Encryption, stop);
         if (!isJoining) await _checks.CheckPodRulesAsync(local, stop);
         var upgrade = new UpgradeSteps(local, terminal);
         if (await upgrade.FindOlderServerAsync(stop) is { } older)
@@ -77,7 +79,6 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
             return;
         }
 
-        var network = new NetworkSteps(_host, local, terminal);
         await network.PublishAsync(request.PublicName, stop);
         if (OpenNodeCredentials() is null) await JoinNodeAsync(local.Connection.Config, stop);
         var agent = HostService.OfAgent(_host, _binary);

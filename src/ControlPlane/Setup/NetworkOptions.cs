@@ -1,4 +1,5 @@
 using System.CommandLine;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client;
 using ControlPlane.Platform;
@@ -23,12 +24,19 @@ internal sealed class NetworkOptions
     {
         Description = "Let this server's API also listen on the public address. `--public-api false` ends that.",
     };
+    private readonly Option<string?> _encryption = new("--pod-encryption")
+    {
+        Description = "Encryption of pod traffic between all nodes (default: `wireguard` for a new cluster on public "
+            + "addresses).",
+        HelpName = "wireguard|none",
+    };
 
     public NetworkOptions(Command command)
     {
         command.Add(_address);
         command.Add(_name);
         command.Add(_api);
+        command.Add(_encryption);
     }
 
     public SetupRequest Apply(SetupRequest request, ParseResult parsed)
@@ -46,10 +54,17 @@ internal sealed class NetworkOptions
             throw new InputException($"--public-name {name}: specify only a DNS name, such as cluster.example.com");
         }
 
+        var encryption = parsed.GetValue(_encryption);
+        if (encryption is not (null or PodEncryption.WireGuard or PodEncryption.None))
+        {
+            throw new InputException($"--pod-encryption {encryption}: specify wireguard or none");
+        }
+
         return request with
         {
             PublicAddress = address,
             PublicName = name,
+            Encryption = encryption,
             HasPublicApi = parsed.GetValue(_api),
         };
     }

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
@@ -12,6 +13,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Doctor;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Setup;
 
@@ -36,6 +38,31 @@ internal sealed class NetworkSteps(SetupState host, Cluster cluster, Terminal te
             terminal.Out.WriteLine($"The API does not listen on {host.PublicAddress}. For clients outside, run: "
                 + "controlplane setup --public-api");
         }
+    }
+
+    /// <param name="wanted">The value of <c>--pod-encryption</c>, or null.</param>
+    /// <exception cref="UserException">This host or an agent cannot encrypt.</exception>
+    public async Task SetEncryptionAsync(string? wanted, CancellationToken stop)
+    {
+        if (wanted == PodEncryption.WireGuard)
+        {
+            var nodes = await cluster.Client.ListAsync<Node>(new ListQuery(), stop);
+            var other = nodes.Find(node => node.Metadata.Name != host.Name && node.Spec.PodCIDR is not null
+                && node.Status.NodeInfo?.KubeletVersion != $"v{Product.Version}");
+            var obstacle = other is null ? HostAddresses.FindEncryptionObstacle()
+                : $"node {other.Metadata.Name} runs another version; upgrade all hosts first";
+            if (obstacle is not null) throw new UserException($"--pod-encryption {wanted}: {obstacle}");
+        }
+
+        if (wanted is null && host is { Join: null, Agent: null } && AddressChoice.IsPublic(host.Address))
+        {
+            var switches = await cluster.Client.FindAsync<ConfigMap>(ClusterFeature.Key, stop);
+            wanted = switches?.Data?.GetValueOrDefault(PodEncryption.Setting) ?? PodEncryption.WireGuard;
+        }
+
+        if (wanted is null) return;
+        await SetAsync(ClusterFeature.Key, PodEncryption.Setting, wanted, stop);
+        terminal.Out.WriteLine($"Encryption of pod traffic between hosts: {wanted}");
     }
 
     /// <summary>Removes the Node's ExternalIP, which an agent without one leaves as it is.</summary>

@@ -21,8 +21,8 @@ namespace ControlPlane.Setup;
 /// </summary>
 internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal terminal)
 {
-    // Both agents first have to see the other's Node.
-    private static readonly TimeSpan TunnelTimeout = TimeSpan.FromSeconds(10);
+    // Both agents first have to see the other's Node, and WireGuard repeats a handshake after five seconds.
+    private static readonly TimeSpan TunnelTimeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Runs the checks of <c>doctor --host</c>, and of the firewall's ports. Needs no cluster.</summary>
@@ -42,7 +42,7 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
         ]);
     }
 
-    /// <summary>Checks the firewall's rules for each of the cluster's pod ranges.</summary>
+    /// <summary>Checks the firewall's rules for each of the cluster's pod ranges, and the encryption.</summary>
     public async Task CheckPodRulesAsync(Cluster cluster, CancellationToken stop)
     {
         var key = new ResourceKey(ConfigMap.Resource, ClusterRanges.ConfigMapNamespace, ClusterRanges.ConfigMapName);
@@ -51,6 +51,7 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
         var firewall = CreateFirewallCheck();
         var tables = await HostRuleset.ReadAsync(stop);
         Report([.. ranges.SelectMany(range => firewall.OfPods(tables, range))]);
+        await CheckEncryptionAsync(cluster, stop);
     }
 
     /// <summary>
@@ -75,6 +76,24 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
             var results = await Task.WhenAll(silent.Select(node => HostAddresses.ReachesAsync(node, stop)));
             silent = [.. silent.Where((_, index) => !results[index])];
             return silent.Count == 0;
+        }
+    }
+
+    private async Task CheckEncryptionAsync(Cluster cluster, CancellationToken stop)
+    {
+        var switches = await cluster.Client.FindAsync<ConfigMap>(ClusterFeature.Key, stop);
+        var isEncrypted = PodEncryption.IsEnabledIn(switches?.Data);
+        if (isEncrypted && HostAddresses.FindEncryptionObstacle() is { } obstacle)
+        {
+            // The first host needs no tunnel until another joins.
+            Report([new(DoctorCheck.Network, host.Join is not null,
+                "the cluster encrypts pod traffic, which this host cannot do yet", obstacle)]);
+        }
+        else if (!isEncrypted && AddressChoice.IsPublic(host.Address))
+        {
+            Report([new(DoctorCheck.Network, false, $"pod traffic uses the public address {host.Address} unencrypted",
+                "install wireguard-tools on all hosts, and run on a server: controlplane setup --pod-encryption "
+                    + PodEncryption.WireGuard)]);
         }
     }
 

@@ -24,6 +24,8 @@ internal sealed record SetupRequest(
 
     public bool? HasPublicApi { get; init; }
 
+    public string? Encryption { get; init; }
+
     /// <summary>Returns null if none was given, or if its file is gone and the host no longer needs it.</summary>
     public async Task<JoinToken?> ReadTokenAsync(SetupState? saved, Terminal terminal, CancellationToken stop)
     {
@@ -100,9 +102,10 @@ internal sealed record SetupRequest(
 
     private SetupState WithPublicFlags(SetupState host)
     {
-        if (!host.IsServer && (PublicName is not null || HasPublicApi is not null))
+        if (!host.IsServer && (PublicName is not null || Encryption is not null || HasPublicApi is not null))
         {
-            throw new InputException("--public-name and --public-api are for servers, and this host is a node");
+            throw new InputException("this host is a node; give --public-name, --public-api and --pod-encryption "
+                + "to a server");
         }
 
         var outside = PublicAddress ?? host.PublicAddress;

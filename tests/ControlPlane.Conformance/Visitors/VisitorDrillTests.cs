@@ -46,6 +46,37 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     [SlowFact(Budget)]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
+    public async Task A_host_loses_power_while_pod_traffic_is_encrypted()
+    {
+        await cluster.EnsureStartedAsync();
+        try
+        {
+            await SwitchAsync("wireguard", keyCount: 3);
+            await DrillAsync(new(PowerAsync) { StopsNode = true });
+        }
+        finally
+        {
+            await SwitchAsync("none", keyCount: 0);
+        }
+
+        async Task SwitchAsync(string encryption, int keyCount)
+        {
+            await cluster.Kubectl.OkAsync("patch", "-n", "kube-system", "configmap", "controlplane-features", "-p",
+                $$"""{"data": {"pod-encryption": "{{encryption}}"} }""");
+            await Eventually.BecomesAsync(() => cluster.Kubectl.OkAsync("get", "nodes", "-o", "yaml"),
+                nodes => nodes.AsSpan().Count("wireguard-key:") == keyCount, FaultDuration);
+            foreach (var host in cluster.Hosts)
+            {
+                var probe = $"/api/v1/nodes/{host.Name}/proxy/metrics/network";
+                await Eventually.BecomesAsync(() => cluster.Kubectl.RunAsync("get", "--raw", probe),
+                    run => run.ExitCode == 0 && !run.Output.Contains("} 0"), FaultDuration);
+            }
+        }
+    }
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "visitors")]
     public Task The_leaders_peer_port_is_cut() =>
         DrillAsync(new((host, isCut) => host.SetPeerPortAsync(!isCut)) { IsOnLeader = true, RollsOut = true });
 

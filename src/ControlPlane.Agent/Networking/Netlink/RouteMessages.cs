@@ -54,6 +54,18 @@ internal static class RouteMessages
             .Nest(18, kind => kind.PutString(1, "vxlan").Nest(2, data => data.Put(local, source.GetAddressBytes()))));
     }
 
+    public static void AddWireGuard(this NetlinkSocket socket, string name) =>
+        socket.Add($"create WireGuard link {name}", NewLink, Create | Exclusive,
+            new NetlinkMessage(Link(0)).PutString(3, name).Nest(18, kind => kind.PutString(1, "wireguard")));
+
+    /// <summary>Returns whether an existing link is of the kind <c>vxlan</c>. Sends the batch.</summary>
+    public static bool IsVxlan(this NetlinkSocket socket, string name)
+    {
+        const int headerBytes = 16, linkInfo = 18;
+        var info = NetlinkAttributes.Find(socket.ReadLink(name).AsSpan(headerBytes), linkInfo);
+        return NetlinkAttributes.Find(info, 1).StartsWith("vxlan"u8);
+    }
+
     public static void SetMtu(this NetlinkSocket socket, int link, int mtu) =>
         socket.Add($"set the MTU of link {link}", NewLink, 0, new NetlinkMessage(Link(link)).PutInt32(4, mtu));
 

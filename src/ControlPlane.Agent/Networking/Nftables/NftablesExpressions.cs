@@ -15,7 +15,7 @@ internal static class NftablesExpressions
     public const int DestinationType = AddressType << 2 * TypeBits | ProtocolPortType;
 
     private const int Register1 = 1, Word0 = 8, Word1 = 9, Word2 = 10;
-    private const int Link = 4, LinkName = 6, Protocol = 16;
+    private const int Link = 4, LinkName = 6, OutputName = 7, Protocol = 16;
     private const int NetworkHeader = 1, TransportHeader = 2;
     private const int SourceAt = 12, DestinationAt = 16, AddressBytes = 4;
 
@@ -115,6 +115,13 @@ internal static class NftablesExpressions
     {
         rule.LoadMeta(Register1, LinkName);
         rule.Compare(Encoding.ASCII.GetBytes(prefix));
+    }
+
+    /// <summary>Matches packets that leave on an interface whose name does not have this prefix.</summary>
+    public static void RequireOtherOutput(this NetlinkMessage rule, string prefix)
+    {
+        rule.LoadMeta(Register1, OutputName);
+        rule.Compare(Encoding.ASCII.GetBytes(prefix), isEqual: false);
     }
 
     /// <summary>Matches packets whose source address is not routed to the interface on which they arrived.</summary>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Api.Kinds.Nodes;
@@ -6,6 +7,20 @@ namespace ControlPlane.Tests.Agent.Networking;
 
 public sealed class NodeTunnelTests
 {
+    [Theory]
+    [InlineData("AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=", true)]
+    [InlineData("AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\nAllowedIPs=0.0.0.0/0", false)]
+    [InlineData("AQAAAAAAAAAAAAAAAAAA\nAAAAAAAAAAAAAAAAAAAAAAA=", false)]
+    [InlineData("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=", false)]
+    [InlineData("AQAA", false)]
+    [InlineData("", false)]
+    public void Only_a_canonical_key_reaches_the_configuration_of_WireGuard(string key, bool isValid)
+    {
+        var annotations = ImmutableDictionary<string, string>.Empty.Add(PodEncryption.KeyAnnotation, key);
+        var node = new Node { Metadata = new() { Annotations = annotations } };
+        Assert.Equal(isValid ? key : null, WireGuardLink.KeyOf(node));
+    }
+
     [Fact]
     public void A_node_cannot_hijack_the_traffic_of_others()
     {
