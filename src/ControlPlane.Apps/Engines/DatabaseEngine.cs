@@ -12,6 +12,12 @@ internal sealed record DatabaseEngine
     /// <summary>The scripts repeat this and <see cref="SnapshotDirectory"/>.</summary>
     public const string MountPath = "/data";
 
+    /// <summary>Has the script of <c>archive_command</c>. The leader ships the WAL of pods with it (ADR 202).</summary>
+    public const string ArchiveVariable = "CONTROLPLANE_WAL_ARCHIVE";
+
+    // The user nobody. initdb needs an entry in /etc/passwd, and the UID of postgres differs between images.
+    public const int UserId = 65534;
+
     public static DatabaseEngine Postgres { get; } = new()
     {
         Name = "postgres",

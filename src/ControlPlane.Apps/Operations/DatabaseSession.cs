@@ -73,9 +73,14 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     public async Task<int> ShellAsync(string[] arguments, CancellationToken stop)
     {
         await WaitAsync(null, stop);
+        return await ShellInAsync(PodKey, arguments, stop);
+    }
+
+    public async Task<int> ShellInAsync(ResourceKey key, string[] arguments, CancellationToken stop)
+    {
         var command = DatabaseEngine.CommandOf(Engine.Script("shell"), arguments);
         return await AppRun.OnTerminalAsync(
-            App, (pod, openInput, output) => pod.ExecAsync(PodKey, Engine.Name, command, openInput, output, stop));
+            App, (pod, openInput, output) => pod.ExecAsync(key, Engine.Name, command, openInput, output, stop));
     }
 
     /// <summary>Replaces the file only with a complete dump.</summary>
@@ -158,7 +163,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     /// <param name="given"><c>[NAMESPACE/]NAME</c>.</param>
     /// <exception cref="UserException">It is missing, or this database could not start on it.</exception>
-    public async Task<VolumeBackup> FindBackupAsync(string given, CancellationToken stop)
+    public async Task CheckBackupAsync(string given, CancellationToken stop)
     {
         var parts = given.Split('/', 2);
         var backup = await Store.Client.GetAsync<VolumeBackup>(
@@ -171,24 +176,42 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         }
 
         App.Terminal.Out.WriteLine($"using backup {parts[^1]} of {backup.Metadata.CreationTimestamp:u}");
-        return backup;
     }
 
-    /// <param name="backup">Null for the data from before the last restore.</param>
+    /// <summary>Has a running database archive its newest commits, so that a restore can reach them.</summary>
+    public async Task FlushArchiveAsync(CancellationToken stop)
+    {
+        if (await Store.Client.FindAsync<Pod>(Store.Namespace, PodKey.Name, stop) is not { IsReady: true }) return;
+        try
+        {
+            App.Terminal.Out.WriteLine("archiving the newest commits");
+            await RunAsync("flush", [], Stream.Null, Stream.Null, "the archive may lack the newest commits", stop);
+        }
+        catch (Exception failure) when (failure is UserException or ApiException)
+        {
+            App.Terminal.Error.WriteLine($"warning: {failure.Message}");
+        }
+    }
+
+    /// <param name="backup"><c>[NAMESPACE/]NAME</c>.</param>
+    public static JsonObject RestoreSpecOf(string claim, string backup)
+    {
+        var parts = backup.Split('/', 2);
+        var spec = new JsonObject { ["claim"] = claim, ["backup"] = parts[^1] };
+        if (parts.Length > 1) spec["backupNamespace"] = parts[0];
+        return spec;
+    }
+
+    /// <param name="backup"><c>[NAMESPACE/]NAME</c>, or null for the data from before the last restore.</param>
     /// <param name="confirm">Called after the warnings, and before anything changes.</param>
-    public async Task RestoreAsync(VolumeBackup? backup, Func<Task> confirm, CancellationToken stop)
+    public async Task RestoreAsync(string? backup, Func<Task> confirm, CancellationToken stop)
     {
         var notice = new ReplacementNotice(App.Cluster, Claim, App.Terminal);
         await notice.PrintBeforeAsync(isUndo: backup is null, stop);
         await confirm();
         var old = await Store.Client.FindAsync(PodKey, stop);
-        var spec = new JsonObject
-        {
-            ["claim"] = Claim,
-            ["backup"] = backup?.Metadata.Name ?? PreviousClaim.NameOf(Claim),
-            ["backupNamespace"] = backup?.Metadata.Namespace,
-            ["replace"] = true,
-        };
+        var spec = RestoreSpecOf(Claim, backup ?? PreviousClaim.NameOf(Claim));
+        spec["replace"] = true;
         await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
         await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
 

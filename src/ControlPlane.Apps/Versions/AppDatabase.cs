@@ -19,8 +19,7 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/database-settings";
 
-    // The user nobody. initdb needs an entry in /etc/passwd, and the UID of postgres differs between images.
-    private const int UserId = 65534;
+    private const int UserId = DatabaseEngine.UserId;
 
     public DatabaseEngine Engine => Settings.Engine;
 
@@ -154,6 +153,12 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
 
         // New scripts alone are no reason for a deploy to restart a database.
         if (!JsonNode.DeepEquals(before, template)) DatabaseTemplate.Update(set, Engine);
+        if (Engine == DatabaseEngine.Postgres && !PredatesRoles && !DatabaseTemplate.IsOutdated(set))
+        {
+            var script = Settings.BackupSchedule is null ? "" : DatabaseEngine.WithPrelude(Engine.Script("archive"));
+            DatabaseTemplate.SetVariable(container, DatabaseEngine.ArchiveVariable, script);
+        }
+
         return set;
     }
 

@@ -25,8 +25,16 @@ internal sealed class ReplacementNotice(Cluster cluster, string claimName, Termi
                 var document = PreviousClaim.DocumentOf(claim, _replacedVolume);
                 await cluster.Client.CreateAsync<PersistentVolumeClaim>(
                     cluster.Namespace, document, stop, new(DryRun: true));
+                return;
             }
-            else if (!isUndo)
+
+            if (previous.Spec.Resources.Requests?["storage"] != claim.Spec.Resources.Requests?["storage"])
+            {
+                terminal.Error.WriteLine($"warning: the claim is larger than {PreviousName}, so the current data is "
+                    + "kept only if the namespace's quotas have room for the difference");
+            }
+
+            if (!isUndo)
             {
                 terminal.Error.WriteLine("warning: only one copy is kept, so this deletes the data from before the "
                     + $"restore of {previous.Metadata.CreationTimestamp:u}");

@@ -9,6 +9,7 @@ internal static class BackupRules
     private const string Stale = "controlplane_volume_backup_stale", Missing = "controlplane_volume_backup_missing";
     private const string Checked = "controlplane_volume_backup_checked";
     private const string NodeDeleted = "controlplane_volume_node_deleted";
+    private const string ArchiveFailing = "controlplane_database_archive_failing";
     private const string ReadError = "read the error: kubectl get configmap -n kube-system controlplane-backup -o yaml";
 
     // A missed backup starts at once, and a failed one is retried within five minutes.
@@ -22,6 +23,8 @@ internal static class BackupRules
         SurveyRule.OfLeader("claim-backup", DoctorCheck.Backup, OfClaims, HasStateOf),
         SurveyRule.ForDoctorOnly("claim-backup-failed", DoctorCheck.Backup, FailedClaims,
             because: "BackupProblems reports it without waiting for a survey"),
+        SurveyRule.OfLeader("wal-archive", DoctorCheck.Backup, FailingArchives,
+            (leader, _) => leader[Checked] == 1 && leader.IsComplete(ArchiveFailing)),
         SurveyRule.OfLeader("claim-node", DoctorCheck.Disks, StrandedClaims,
             (leader, _) => leader[Checked] == 1 && leader.IsComplete(NodeDeleted)),
         SurveyRule.ForDoctorOnly("database-scripts", DoctorCheck.Versions, OutdatedDatabases,
@@ -82,6 +85,14 @@ internal static class BackupRules
             };
         }
     }
+
+    private static IEnumerable<Symptom> FailingArchives(Scrape leader) =>
+        ClaimsWith(leader, ArchiveFailing).Select(claim => new Symptom($"claim {claim}",
+            "cannot be recovered to the present", $"read the events: kubectl describe pvc -n {claim.Replace('/', ' ')}")
+        {
+            Key = claim,
+            Delay = CatchUpTime,
+        });
 
     private static IEnumerable<Symptom> StrandedClaims(Scrape leader) =>
         ClaimsWith(leader, NodeDeleted).Select(claim => new Symptom($"claim {claim}", "is on a node that was deleted",

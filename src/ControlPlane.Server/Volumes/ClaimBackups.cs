@@ -134,6 +134,12 @@ internal sealed class ClaimBackups(
             + (complete is null ? "" : $"; the last complete one is {complete}");
     }
 
+    public async Task<IEnumerable<BackupName>> CompleteAsync()
+    {
+        var (files, incomplete) = await ListAsync();
+        return files.Except(incomplete);
+    }
+
     // A recreated claim starts empty, so its backups must not displace those of its predecessor.
     private static List<BackupName> Expired(
         List<BackupName> files, BackupName newest, HashSet<BackupName> incomplete, Retention retention)

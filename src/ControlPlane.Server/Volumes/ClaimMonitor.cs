@@ -87,6 +87,13 @@ internal sealed class ClaimMonitor(ControllerContext context)
         return [.. names.Distinct()];
     }
 
+    public Task CreateBackupAsync(ResourceObject claim, CancellationToken stop) =>
+        context.Client.CreateAsync<VolumeBackup>(claim.Namespace, new()
+        {
+            ["metadata"] = new JsonObject { ["generateName"] = $"{claim.Name}-" },
+            ["spec"] = new JsonObject { ["claim"] = claim.Name },
+        }, stop);
+
     public void Warn(ResourceObject about, string reason, string message) => context.Events.Record(
         VolumeCopyController.Component, new(about.Key, about.Uid, null, "Warning", reason, message));
 
@@ -117,11 +124,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
             var failed = past.Where(backup => backup.Status.Phase == VolumeCopyPhase.Failed)
                 .OrderByDescending(backup => backup.Status.CompletionTime);
             foreach (var old in failed.Skip(FailedBackupsMax - 1)) await context.Client.DeleteIfExistsAsync(old, stop);
-            await context.Client.CreateAsync<VolumeBackup>(claim.Namespace, new()
-            {
-                ["metadata"] = new JsonObject { ["generateName"] = $"{claim.Name}-" },
-                ["spec"] = new JsonObject { ["claim"] = claim.Name },
-            }, stop);
+            await CreateBackupAsync(claim, stop);
             return true;
         }
         catch (ApiException rejection)

@@ -64,7 +64,11 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
     }
 
     /// <summary>Runs a script in a container, and fails with the end of its output unless it succeeds.</summary>
-    public async Task RunHookAsync(Pod pod, string container, string script)
+    public Task<string> RunHookAsync(Pod pod, string container, string script) =>
+        ExecAsync(pod, container, ["sh", "-ec", script], isHook: true);
+
+    /// <summary>Returns the end of the command's output. Only a hook waits for the container's other hooks.</summary>
+    public async Task<string> ExecAsync(Pod pod, string container, string[] command, bool isHook = false)
     {
         var request = new SessionRequest
         {
@@ -72,8 +76,8 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             Pod = pod.Metadata.Name,
             PodUid = pod.Metadata.Uid,
             Container = container,
-            Command = ["sh", "-ec", script],
-            VolumeOperation = TransferSocket.Hook,
+            Command = [.. command],
+            VolumeOperation = isHook ? TransferSocket.Hook : null,
         };
         var output = "";
         var error = (string?)"its agent disconnected";
@@ -90,7 +94,7 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             error = timeout.IsCancellationRequested ? "it took more than an hour" : failure.Message;
         }
 
-        if (error is null) return;
+        if (error is null) return output;
         throw new VolumeCopyException(
             $"the hook in pod {request.Pod} failed: {error}: {output}".TrimEnd(':', ' ', '\n'));
 

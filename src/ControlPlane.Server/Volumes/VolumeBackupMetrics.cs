@@ -19,7 +19,12 @@ internal sealed class VolumeBackupMetrics
             () => Stranded.Select(name => (name, 1.0)));
         page.Add("controlplane_database_outdated", "1 if an app's database does not lock its volume.", "database",
             () => UnlockedDatabases.Select(name => (name, 1.0)));
+        page.Add("controlplane_database_archive_failing", "1 if a database's new commits are not recoverable.", "claim",
+            () => FailingArchives.Select(name => (name, 1.0)));
     }
+
+    /// <summary>From <see cref="WalArchiver.Start"/>.</summary>
+    public IReadOnlyList<string> FailingArchives { get; set; } = [];
 
     /// <inheritdoc cref="ClaimMonitor.FindStranded"/>
     public IReadOnlyList<string> Stranded { get; set; } = [];

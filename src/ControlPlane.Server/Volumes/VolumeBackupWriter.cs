@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -30,7 +31,9 @@ internal sealed class VolumeBackupWriter(
         var volume = await operation.Objects.VolumeOfAsync(claim);
         await agents.ProbeAsync(volume);
         var hooks = new BackupHooks(operation, _claim);
-        var subPath = await hooks.RunAsync(agents.RunHookAsync);
+        var hookOutput = "";
+        var subPath = await hooks.RunAsync(
+            async (pod, container, script) => hookOutput = await agents.RunHookAsync(pod, container, script));
 
         var stored = BackupsIn(await NamespaceAsync());
         var file = stored.FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
@@ -46,6 +49,11 @@ internal sealed class VolumeBackupWriter(
         {
             slots.Release();
             cleanupProblem = await hooks.CleanUpAsync(agents.RunHookAsync);
+        }
+
+        if (WalFile.StartIn(hookOutput) is { } first && operation.Progress.Missed is null)
+        {
+            await MarkAsBaseAsync(file, volume, first);
         }
 
         return new()
@@ -71,6 +79,15 @@ internal sealed class VolumeBackupWriter(
     {
         var team = await NamespaceAsync();
         return await BackupsIn(team).PruneAsync(_client, team, newest);
+    }
+
+    private async Task MarkAsBaseAsync(string file, PersistentVolume volume, long firstSegment)
+    {
+        var marker = new WalFile(BackupName.Parse(file)!.Time, owner.Id, WalFile.HashOf(_claim),
+            WalFile.HashOf(volume.Metadata.Uid), firstSegment, Last: null);
+        using var storage = settings.StorageOf(WalFile.PrefixOf(await NamespaceAsync()));
+        using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{file}\n"));
+        await storage.WriteAsync(marker.Name, content, _stop);
     }
 
     // An archive cannot take back what it has, so reading changed files again starts a new one.

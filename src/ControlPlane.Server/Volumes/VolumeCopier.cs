@@ -11,6 +11,7 @@ using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.Apps.Databases;
 using ControlPlane.Client;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
@@ -28,6 +29,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     private readonly VolumeSwitch _switch = new(client, operation.Stop);
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
     private string? _file;
+    private WalRecovery? _recovery;
 
     public async Task<JsonObject> MoveAsync(VolumeMoveSpec spec)
     {
@@ -212,6 +214,14 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         var team = await client.GetAsync<Namespace>(
             null, spec.BackupNamespace is [_, ..] other ? other : operation.Namespace, _stop);
+        if (RecoveryTarget.OfBackupName(spec.Backup) is { } target
+            && await client.FindAsync<VolumeBackup>(team.Metadata.Name, spec.Backup!, _stop) is null)
+        {
+            _recovery = await WalRecovery.FindAsync(settings, owner, team, target, _stop);
+            _warnings.Add(_recovery.Warning);
+            return new() { File = _recovery.BaseFile };
+        }
+
         var backup = await client.GetAsync<VolumeBackup>(team.Metadata.Name, spec.Backup!, _stop);
 
         // A role with wildcards can write the status, and must not reach another namespace's files that way.
@@ -243,7 +253,11 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var totalBytes = backup.TotalBytes ?? sizeBytes;
         try
         {
-            var (digest, loss) = await FillAsync(copy, DecryptAsync);
+            var (digest, loss) = await FillAsync(copy, async archive =>
+            {
+                if (_recovery is not null) await _recovery.WriteAsync(archive);
+                await DecryptAsync(archive);
+            });
             if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
             return digest == (backup.Digest ?? digest) ? copy
                 : throw new InvalidDataException("its files are not those that were backed up; use another backup");

@@ -32,6 +32,7 @@ internal sealed class VolumeCopyController : IController
     private readonly BackupOwnerRecord _owners;
     private readonly VolumeBackupMetrics _metrics;
     private readonly ClaimMonitor _claims;
+    private readonly WalArchiver _archiver;
     private readonly Informer _volumes;
     private readonly Informer[] _operations;
     private readonly SemaphoreSlim _backupSlots = new(ConcurrentBackupsMax);
@@ -49,6 +50,7 @@ internal sealed class VolumeCopyController : IController
         _owners = owners;
         _metrics = metrics;
         _claims = new(context);
+        _archiver = new(context, api, owners, _claims);
         _volumes = context.Informers.For(PersistentVolume.Resource);
         ResourceDescriptor[] kinds = [VolumeBackup.Resource, VolumeRestore.Resource, VolumeMove.Resource];
         _operations = [.. kinds.Select(context.Informers.For)];
@@ -74,6 +76,8 @@ internal sealed class VolumeCopyController : IController
                 _metrics.UnlockedDatabases = _claims.FindUnlockedDatabases();
                 _metrics.Claims = states;
             });
+            tasks.Every("wal-archive", WalArchiver.Interval,
+                () => _metrics.FailingArchives = _archiver.Start(tasks, _backups.VolumesOf(_backups.Setup)));
             while (await _changes.Reader.ReadAsync(stop))
             {
                 await SyncAsync(tasks, stop);
@@ -84,6 +88,7 @@ internal sealed class VolumeCopyController : IController
         {
             _metrics.Claims = null;
             _metrics.Stranded = [];
+            _metrics.FailingArchives = [];
             _metrics.UnlockedDatabases = [];
         }
     }

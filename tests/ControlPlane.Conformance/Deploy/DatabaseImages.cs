@@ -40,7 +40,7 @@ internal static class DatabaseImages
             TestImage.Link(
                 TarEntryType.SymbolicLink, $"bin/{name}", TestImage.FindBinary(name == "sh" ? "dash" : "busybox")!));
         var users = TestImage.Text("etc/passwd", "nobody:x:65534:65534::/nonexistent:/usr/sbin/nologin\n");
-        return [TestImage.Binaries("busybox", "dash", "flock"), TestImage.Layer([users, .. links])];
+        return [TestImage.Binaries("busybox", "dash", "flock", "gzip"), TestImage.Layer([users, .. links])];
     }
 
     private static int RedisVersion()

@@ -26,6 +26,9 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
         var both = $"postgres: {{version: {postgres}}}, redis: {{version: {redis}}}";
         Assert.Contains("warning: postgres is not backed up: volume backups are off", await DeployAsync(both));
         await SqlAsync("create table t as select generate_series(1, 50000) n");
+
+        // Larger than any buffer, for the steps of an import that exit before the end of their input.
+        await SqlAsync("create table wide as select md5(n::text) from generate_series(1, 1000000) n");
         await RedisAsync("set k one");
         await RunAsync("controlplane app db export postgres ../p.dump; controlplane app db export redis ../r.rdb");
         await SqlAsync("delete from t where n > 2; create table later ()");
@@ -33,6 +36,7 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
 
         await RunAsync("head -c 30000 ../p.dump >../cut.dump; head -c 90 ../r.rdb >../cut.rdb");
         await RunAsync("echo 'select 1' >../none.sql; echo 'create table a (); nonsense' >../bad.sql");
+        await RunAsync("yes ';select 1' | head -c 20M >>../bad.sql");
         foreach (var bad in (string[])
             ["postgres ../cut.dump", "postgres ../none.sql", "postgres ../bad.sql", "redis ../cut.rdb"])
         {

@@ -47,8 +47,19 @@ public sealed class AppFormatTests
         var web = objects.Single(one => one.Text("metadata", "name") == "shop-web").Object("spec", "template", "spec");
         web!.Remove("terminationGracePeriodSeconds");
         web.Items("containers").Single().Object("lifecycle", "preStop", "sleep")!["seconds"] = 3;
-        Assert.Equal(
-            _golden.Items("dryRun").Select(item => item.ToJsonString()), objects.Select(item => item.ToJsonString()));
+        Assert.Equal(_golden.Items("dryRun").Select(WithoutScripts), objects.Select(WithoutScripts));
+
+        // A new database has today's scripts, with their variables and their revision.
+        static string WithoutScripts(JsonObject item)
+        {
+            if (item.Text("kind") == "PersistentVolumeClaim") item.Metadata().Remove("annotations");
+            if (item.Text("kind") != "StatefulSet") return item.ToJsonString();
+            item.Object("spec", "template", "metadata", "annotations")!.Remove(DatabaseAnnotations.Scripts);
+            var container = item.Items("spec", "template", "spec", "containers").Single();
+            container.Object("startupProbe")!.Remove("exec");
+            foreach (var name in (string[])["command", "lifecycle", "env"]) container.Remove(name);
+            return item.ToJsonString();
+        }
     }
 
     [Theory]

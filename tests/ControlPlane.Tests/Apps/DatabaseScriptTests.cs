@@ -20,8 +20,8 @@ public sealed class DatabaseScriptTests
     [Fact]
     public void Every_script_is_embedded_and_named_by_the_code()
     {
-        var code = string.Concat(Repository.Files("src/ControlPlane.Apps", ".cs")
-            .Where(path => Path.GetFileName(path).StartsWith("Database")).Select(Repository.Read));
+        var code = string.Concat(Repository.Files("src", ".cs")
+            .Where(path => path.Contains("Database") || path.Contains("WalShipper")).Select(Repository.Read));
         Assert.All(Files.Select(path => Path.GetFileNameWithoutExtension(path)), name =>
         {
             Assert.NotEmpty(DatabaseScripts.Read(name));
@@ -33,7 +33,8 @@ public sealed class DatabaseScriptTests
     [Fact]
     public void No_script_of_a_pod_template_has_what_Kubernetes_expands() => Assert.All(DatabaseEngine.All, engine =>
     {
-        string?[] scripts = [engine.Start, engine.PreStop, engine.Probe, engine.Backup];
+        var archive = DatabaseScripts.Find($"{engine.Name}-archive");
+        string?[] scripts = [engine.Start, engine.PreStop, engine.Probe, engine.Backup, archive];
         Assert.DoesNotMatch(@"\$[$(]", DatabaseEngine.WithPrelude(string.Join('\n', scripts)));
     });
 }

@@ -23,14 +23,21 @@ internal sealed class DatabaseCommand(
         controlplane app db restore postgres
         """)
     {
-        Shell(), Export(), Import(), Backup(), Restore(), Undo(), Restart(), Destroy(),
+        Shell(), Export(), Import(), Backup(), Restore(), Close(), Undo(), Restart(), Destroy(),
     };
 
     private Command Shell()
     {
         var words = new Argument<string[]>("ARGUMENT") { Description = "For psql or redis-cli, after --" };
-        return define(new("shell", "Open psql or redis-cli.") { _engine, words }, async (app, parsed, stop) =>
-            await (await OpenAsync(app, parsed, stop)).ShellAsync(parsed.GetValue(words) ?? [], stop));
+        var beside = new Option<bool>("--beside") { Description = "In the copy that `restore --beside` has opened" };
+        var command = new Command("shell", "Open psql or redis-cli.") { _engine, words, beside };
+        return define(command, async (app, parsed, stop) =>
+        {
+            var database = await OpenAsync(app, parsed, stop);
+            var arguments = parsed.GetValue(words) ?? [];
+            if (parsed.GetValue(beside)) return await new BesideDatabase(database, stop).ShellAsync(arguments);
+            return await database.ShellAsync(arguments, stop);
+        });
     }
 
     private Command Export()
@@ -67,19 +74,50 @@ internal sealed class DatabaseCommand(
             HelpName = "[NAMESPACE/]NAME",
         };
         var confirmation = new Confirmation(terminal);
+        var time = new Option<string?>("--time")
+        {
+            Description = "Instead, PostgreSQL's data at a time with a zone, such as 2030-01-31T14:05Z, or latest",
+            HelpName = "TIME",
+        };
+        var beside = new Option<bool>("--beside") { Description = "Open it as a copy, and leave PostgreSQL as it is" };
         var command = new Command("restore", "Replace the data with that of a backup.")
         {
-            _engine, backup, confirmation.Option,
+            _engine, backup, time, beside, confirmation.Option,
         };
         return Define(command, async (database, parsed, stop) =>
         {
-            var name = parsed.GetValue(backup)
-                ?? (await VolumeCommand.LastBackupAsync(database.App.Cluster, database.Claim, stop)).Text("name");
-            var chosen = await database.FindBackupAsync(name, stop);
-            await database.RestoreAsync(
-                chosen, () => confirmation.RequireAsync(parsed, database.CurrentData, stop), stop);
+            var isBeside = parsed.GetValue(beside);
+            if (database.Engine != DatabaseEngine.Postgres && (isBeside || parsed.GetValue(time) is not null))
+            {
+                throw new InputException("--time and --beside work only with postgres; leave them out");
+            }
+
+            var name = await ChooseBackupAsync(database, parsed.GetValue(backup), parsed.GetValue(time), stop);
+            if (isBeside) await new BesideDatabase(database, stop).OpenAsync(name);
+            else await database.RestoreAsync(name, ConfirmAsync, stop);
+
+            Task ConfirmAsync() => confirmation.RequireAsync(parsed, database.CurrentData, stop);
         });
     }
+
+    private static async Task<string> ChooseBackupAsync(
+        DatabaseSession database, string? backup, string? time, CancellationToken stop)
+    {
+        if (time is null)
+        {
+            backup ??= (await VolumeCommand.LastBackupAsync(database.App.Cluster, database.Claim, stop)).Text("name");
+            await database.CheckBackupAsync(backup, stop);
+            return backup;
+        }
+
+        if (backup is not null) throw new InputException("--time excludes --backup; specify one of them");
+        var target = RecoveryTarget.OfFlag(database.Claim, time);
+        await database.FlushArchiveAsync(stop);
+        return target.BackupName;
+    }
+
+    private Command Close() => Define(new("close", "Delete the copy that `restore --beside` has opened.") { _engine },
+        (database, _, stop) => new BesideDatabase(database, stop).CloseAsync());
 
     private Command Undo()
     {

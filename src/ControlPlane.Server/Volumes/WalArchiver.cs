@@ -1,0 +1,143 @@
+using System.Collections.Concurrent;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Apps.Engines;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>
+/// Runs a <see cref="WalShipper"/> for each namespace, independently of the others and of backups, and starts a base
+/// backup where an archive has none or has a gap (ADR 202).
+/// </summary>
+internal sealed class WalArchiver(
+    ControllerContext context, ApiServerHost api, BackupOwnerRecord owners, ClaimMonitor monitor)
+{
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan RoundTimeout = TimeSpan.FromMinutes(30), StallTime = TimeSpan.FromMinutes(5);
+
+    private readonly Informer _claims = context.Informers.For(PersistentVolumeClaim.Resource);
+    private readonly Informer _volumes = context.Informers.For(PersistentVolume.Resource);
+    private readonly Informer _pods = context.Informers.For(Pod.Resource);
+    private readonly Informer _backups = context.Informers.For(VolumeBackup.Resource);
+
+    // By namespace: when its running round began.
+    private readonly ConcurrentDictionary<string, TimeSpan> _running = [];
+
+    // By the claim's UID.
+    private readonly ConcurrentDictionary<string, string> _problems = [];
+    private Dictionary<string, WalShipper> _shippers = [];
+
+    /// <summary>Starts a round for each namespace that has none running. Only one task may call it.</summary>
+    /// <param name="settings">Null if backups are off.</param>
+    /// <returns>The claims whose newest commits cannot be recovered, as NAMESPACE/NAME.</returns>
+    public List<string> Start(TaskSupervisor tasks, VolumeBackupSettings? settings)
+    {
+        if (settings is null) return [];
+        var claims = _claims.Cache.All().Where(claim => PodOf(claim) is not null).ToList();
+        var teams = claims.ToLookup(claim => claim.Namespace!);
+        _shippers = teams.ToDictionary(
+            team => team.Key, team => _shippers.GetValueOrDefault(team.Key) ?? new WalShipper(context.Time));
+        foreach (var uid in _problems.Keys.Except(claims.Select(claim => claim.Uid))) _problems.TryRemove(uid, out _);
+        var now = context.Time.GetUptime();
+        foreach (var team in teams)
+        {
+            if (!_running.TryAdd(team.Key, now)) continue;
+            var shipper = _shippers[team.Key];
+            tasks.Run("wal-archive", async stop =>
+            {
+                foreach (var claim in team) await RunAsync(shipper, claim, settings, stop);
+                _running.TryRemove(team.Key, out _);
+            });
+        }
+
+        var failing = claims.Where(claim => _problems.ContainsKey(claim.Uid)
+            || (_running.TryGetValue(claim.Namespace!, out var since) && now - since > StallTime));
+        return [.. failing.Select(claim => $"{claim.Namespace}/{claim.Name}")];
+    }
+
+    // The schedule shows that its author may create backups, and the variable that the pod's author wants the script.
+    private Pod? PodOf(ResourceObject item)
+    {
+        var claim = item.As<PersistentVolumeClaim>();
+        if (claim.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupSchedule) != true
+            || claim.Metadata.Labels?.GetValueOrDefault(AppLabels.App) is not { } app
+            || VolumeOf(item)?.LocalNode is null) return null;
+        var pod = _pods.Cache.Get(item.Namespace, $"{AppDatabase.NameOf(app, DatabaseEngine.Postgres)}-0")?.As<Pod>();
+        if (pod is not { IsReady: true, IsAlive: true } || !VolumeObjects.Uses(pod, item.Name)) return null;
+        var variables = pod.Spec.Containers.SelectMany(container => container.Env);
+        return variables.Any(variable => variable.Name == DatabaseEngine.ArchiveVariable) ? pod : null;
+    }
+
+    private PersistentVolume? VolumeOf(ResourceObject claim) =>
+        _volumes.Cache.Get(null, claim.As<PersistentVolumeClaim>().Spec.VolumeName ?? "")?.As<PersistentVolume>();
+
+    private async Task RunAsync(
+        WalShipper shipper, ResourceObject claim, VolumeBackupSettings settings, CancellationToken stop)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(RoundTimeout);
+        try
+        {
+            // The claim is read after the pod, so a pod that still responds has this volume.
+            if (PodOf(claim) is not { } pod) return;
+            claim = await context.Client.GetAsync(claim.Key, stop);
+            var operation = new VolumeOperation(claim, context.Client, context.Time, timeout.Token);
+            var team = await context.Client.GetAsync<Namespace>(null, claim.Namespace!, stop);
+            var owner = await owners.GetAsync(context.Client, stop);
+            var agents = new VolumeAgents(api, operation);
+            var coverage = await shipper.ShipAsync(operation, agents, pod, team, settings, owner);
+            if (coverage == WalShipper.Coverage.Complete)
+            {
+                _problems.TryRemove(claim.Uid, out _);
+                return;
+            }
+
+            // A new volume always lacks a base backup at first, which is not worth an event.
+            if (coverage == WalShipper.Coverage.NoBase) _problems[claim.Uid] = "";
+            else Report(claim, "the archive has a gap; the recoverable range resumes with the next backup");
+            await StartBackupAsync(claim, stop);
+        }
+        catch (Exception failure) when (!stop.IsCancellationRequested)
+        {
+            // The storage's errors are for administrators.
+            var cause = failure is VolumeCopyException ? failure.Message : "the leader's log has the cause";
+            if (!Report(claim, $"cannot archive WAL: {cause}")) return;
+            context.Logger.LogWarning("cannot archive the WAL of {Claim}: {Reason}", claim.Key, failure.Message);
+        }
+    }
+
+    private bool Report(ResourceObject claim, string problem)
+    {
+        if (_problems.TryGetValue(claim.Uid, out var known) && known == problem) return false;
+        _problems[claim.Uid] = problem;
+        monitor.Warn(claim, "WalArchiveProblem", problem);
+        return true;
+    }
+
+    private async Task StartBackupAsync(ResourceObject claim, CancellationToken stop)
+    {
+        var createdAt = VolumeOf(claim)?.Metadata.CreationTimestamp;
+        var last = _backups.Cache.InNamespace(claim.Namespace!).Select(item => item.As<VolumeBackup>())
+            .Where(backup => backup.Spec.Claim == claim.Name && backup.Metadata.CreationTimestamp >= createdAt)
+            .MaxBy(backup => backup.Metadata.CreationTimestamp);
+
+        // ClaimMonitor retries a failed one.
+        var isDue = last is null || (last.Status.Phase == VolumeCopyPhase.Succeeded
+            && context.Time.GetUtcNow() - last.Status.CompletionTime >= BackupScheduler.RetryInterval);
+        if (isDue) await monitor.CreateBackupAsync(claim, stop);
+    }
+}

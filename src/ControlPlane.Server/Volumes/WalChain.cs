@@ -1,0 +1,89 @@
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>A base backup, and the batches that follow it without a gap. Pure.</summary>
+/// <param name="HasGap">Whether later batches exist, to which a missing segment blocks the way.</param>
+internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasGap)
+{
+    private const int RangesShownMax = 8;
+
+    private static readonly TimeSpan Window = TimeSpan.FromDays(7);
+
+    // A base backup gets its marker only once it is stored, but needs the segments since its start.
+    private static readonly TimeSpan UploadTimeMax = TimeSpan.FromHours(12);
+
+    public DateTimeOffset End => Batches.Append(Marker).Max(file => file.Time);
+
+    public static WalChain From(WalFile marker, IEnumerable<WalFile> files)
+    {
+        var batches = new List<WalFile>();
+        var next = marker.First;
+        foreach (var batch in files.Where(file => file.Chain == marker.Chain).OrderBy(file => file.First))
+        {
+            if (batch.Last is not { } last || last < next) continue;
+            if (batch.First > next) return new(marker, batches, HasGap: true);
+            batches.Add(batch);
+            next = last + 1;
+        }
+
+        return new(marker, batches, HasGap: false);
+    }
+
+    /// <summary>Returns what a recovery needs.</summary>
+    /// <param name="files">Of one claim.</param>
+    /// <param name="time">Null for the end of the archive.</param>
+    /// <exception cref="VolumeCopyException">The archive does not reach it. Names the ranges that it has.</exception>
+    public static WalChain To(DateTimeOffset? time, List<WalFile> files)
+    {
+        var chains = files.Where(file => file.IsMarker).OrderBy(file => file.Time)
+            .Select(marker => From(marker, files)).ToList();
+        if (chains.Count == 0)
+        {
+            throw new VolumeCopyException("this database has no archive; restore a backup, without --time");
+        }
+
+        var chain = chains.FindLast(one => time is null || one.Marker.Time <= time);
+        if (time is null && !chain!.HasGap) return chain;
+        if (chain is not null && time <= chain.End)
+        {
+            // One more, because a commit is written a moment after its time.
+            var count = chain.Batches.FindLastIndex(batch => batch.Time <= time) + 3;
+            return chain with { Batches = [.. chain.Batches.Take(count)] };
+        }
+
+        var problem = chain is { HasGap: true } ? $"has a gap after {chain.End:u}" : $"does not cover {time:u}";
+        var ranges = chains.DistinctBy(one => (one.Marker.Chain, one.End)).TakeLast(RangesShownMax)
+            .Select(one => $"{one.Marker.Time.AddSeconds(1):u} to {one.End:u}");
+        throw new VolumeCopyException(
+            $"nothing was changed, because the archive {problem}; choose a time from {string.Join(", or ", ranges)}");
+    }
+
+    /// <summary>
+    /// Returns the files to delete, markers first. A marker that stays keeps all its batches. Markers expire once a
+    /// later one of their claim covers the window, and then oldest first until the rest fits.
+    /// </summary>
+    /// <param name="files">This cluster's files of one namespace.</param>
+    public static List<WalFile> Expired(List<WalFile> files, long limitBytes, DateTimeOffset now)
+    {
+        var all = files.Where(file => file.IsMarker).OrderBy(file => file.Time).ToList();
+        var superseded = all.Where(marker => marker.Time < now - Window).GroupBy(marker => marker.Claim)
+            .SelectMany(older => older.SkipLast(1));
+        var markers = all.Except(superseded).ToList();
+        var batches = Needed().Union(files.Where(file => !file.IsMarker && file.Time > now - UploadTimeMax)).ToList();
+        if (batches.Sum(file => file.SizeBytes) > limitBytes) batches = Needed();
+        while (markers.Count > 0 && batches.Sum(file => file.SizeBytes) > limitBytes)
+        {
+            // A schedule can make thousands of markers.
+            markers.RemoveRange(0, Math.Max(1, markers.Count / 20));
+            batches = Needed();
+        }
+
+        return [.. files.Except(markers).Except(batches).OrderByDescending(file => file.IsMarker)];
+
+        List<WalFile> Needed()
+        {
+            var starts = markers.GroupBy(marker => marker.Chain, marker => marker.First)
+                .ToDictionary(chain => chain.Key, chain => chain.Min());
+            return files.FindAll(file => starts.TryGetValue(file.Chain, out var start) && start <= file.Last);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+using System.Formats.Tar;
+using System.Globalization;
+using System.IO.Compression;
+using System.Text;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Engines;
+using ControlPlane.Images.Layers;
+using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
+
+namespace ControlPlane.Server.Volumes;
+
+/// <summary>What a restore to a time adds to a base backup. It is found from the storage alone (ADR 202).</summary>
+internal sealed partial class WalRecovery(
+    VolumeBackupSettings settings, string prefix, WalChain chain, DateTimeOffset? time, CancellationToken stop)
+{
+    // A segment that gzip could not compress.
+    private const int SegmentBytesMax = 17 << 20;
+
+    public required string BaseFile { get; init; }
+
+    public string? Warning => time is null ? $"the archive ends at {chain.End:u}; any later commit is missing" : null;
+
+    /// <exception cref="VolumeCopyException">The archive does not reach the target.</exception>
+    public static async Task<WalRecovery> FindAsync(
+        VolumeBackupSettings settings, BackupOwner owner, Namespace team, RecoveryTarget target, CancellationToken stop)
+    {
+        var backups = new ClaimBackups(settings, owner, ClaimBackups.PrefixOf(team, target.Claim), stop);
+        var bases = (await backups.CompleteAsync()).ToLookup(file => (file.Time, file.Owner));
+        var claim = WalFile.HashOf(target.Claim);
+        using var storage = settings.StorageOf(WalFile.PrefixOf(team));
+        var files = (await WalFile.ListAsync(storage, stop)).FindAll(file => file.Claim == claim
+            && (file.Owner == owner.Id || owner.Ancestors.Contains(file.Owner))
+            && (!file.IsMarker || bases.Contains((file.Time, file.Owner))));
+        var found = WalChain.To(target.Time, files);
+        return new(settings, WalFile.PrefixOf(team), found, target.Time, stop)
+        {
+            BaseFile = backups.Prefix + bases[(found.Marker.Time, found.Marker.Owner)].First().Text,
+        };
+    }
+
+    /// <summary>Writes <c>recovery/</c> as a gzipped tar archive without an end, which the backup continues.</summary>
+    /// <exception cref="InvalidDataException">A batch is damaged, or lacks a segment.</exception>
+    public async Task WriteAsync(Stream archive)
+    {
+        await using var output = new GZipStream(archive, CompressionLevel.Fastest, leaveOpen: true);
+        await AddAsync(output, "", content: null);
+        var target = time?.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss.ffffff+00", CultureInfo.InvariantCulture);
+        await AddAsync(output, "target", Encoding.ASCII.GetBytes($"{target}\n"));
+        using var storage = settings.StorageOf(prefix);
+        var next = chain.Marker.First;
+        foreach (var batch in chain.Batches)
+        {
+            await using var content = (await storage.ReadAsync(batch.Name, stop)).Content;
+            await StreamPipe.RunAsync(
+                plain => AgeFile.DecryptAsync(content, plain, settings.Keys, VolumeBackupSettings.KeyFlag, stop),
+                async plain => next = await CopySegmentsAsync(plain, output, next));
+            if (next <= batch.Last) throw new InvalidDataException($"{batch.Name} has a gap; choose an earlier time");
+        }
+    }
+
+    /// <returns>The first segment that was not copied.</returns>
+    private async Task<long> CopySegmentsAsync(Stream batch, Stream output, long next)
+    {
+        await using var tar = new GZipStream(batch, CompressionMode.Decompress, leaveOpen: true);
+        var reader = new LayerReader(tar);
+        while (reader.Next() is { } entry)
+        {
+            var name = Path.GetFileName(entry.Name);
+            if (!SegmentName().IsMatch(name) || WalFile.SegmentOf(name) != next) continue;
+            if (entry.SizeBytes > SegmentBytesMax) throw new InvalidDataException($"{name} is not a WAL segment");
+            var content = new byte[entry.SizeBytes];
+            var offset = 0;
+            while (reader.Read(content.AsSpan(offset)) is > 0 and var count) offset += count;
+            await AddAsync(output, name, content);
+            next++;
+        }
+
+        // Only its end authenticates the file.
+        await batch.CopyToAsync(Stream.Null, stop);
+        return next;
+    }
+
+    private async Task AddAsync(Stream output, string name, byte[]? content)
+    {
+        var type = content is null ? TarEntryType.Directory : TarEntryType.RegularFile;
+        var entry = new UstarTarEntry(type, $"recovery/{name}") { Uid = DatabaseEngine.UserId };
+        if (content is not null) entry.DataStream = new MemoryStream(content);
+
+        // A writer ends its archive when it is disposed, so the entry is taken before that.
+        using var buffer = new MemoryStream();
+        await using var writer = new TarWriter(buffer, leaveOpen: true);
+        await writer.WriteEntryAsync(entry, stop);
+        await output.WriteAsync(buffer.GetBuffer().AsMemory(0, (int)buffer.Length), stop);
+    }
+
+    [GeneratedRegex(@"^[0-9A-F]{24}\.gz\z")]
+    private static partial Regex SegmentName();
+}
