@@ -30,6 +30,8 @@ internal sealed class LoopbackRelays(BlankHosts hosts) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        // socat's child for an idle connection would keep the output open for a minute.
+        _relays.ForEach(relay => relay.KillTree());
         foreach (var relay in _relays) await relay.DisposeAsync();
     }
 
