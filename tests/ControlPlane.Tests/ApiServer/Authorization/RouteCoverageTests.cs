@@ -73,6 +73,13 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
 
         // A link gives no more than the user's own permissions.
         allowed.Remove($"POST {ServerRoutes.DashboardLinks}");
+
+        // Any user may ask whether CI tokens are supported. Getting one needs permissions in the body's namespace.
+        allowed.Remove($"GET {CiIdentity.TokensPath}");
+        allowed.Remove($"POST {CiIdentity.TokensPath}");
+        var request = await ServerFixture.SendAsync(
+            monitor, "POST", CiIdentity.TokensPath, """{"namespace":"default","app":"a","lifetimeSeconds":600}""");
+        Assert.Equal(403, request.Code);
         Assert.Equal(["GET /controlplane/v1/members"], allowed);
         Assert.Equal(200, await monitor.CodeAsync("GET", "/metrics"));
     }
