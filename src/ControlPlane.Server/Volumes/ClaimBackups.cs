@@ -91,7 +91,7 @@ internal sealed class ClaimBackups(
 
             return null;
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or ApiException)
+        catch (ApiException failure)
         {
             return $"cannot delete old backups: {failure.Message}";
         }
@@ -121,7 +121,7 @@ internal sealed class ClaimBackups(
             ? $"the storage's newest backup has no VolumeBackup; an administrator can restore it with --file {newest}"
             : null;
         return files.Exists(one => prefix + one.Text == file) ? advice : throw new VolumeCopyException(
-            $"{file} is missing in {settings.Location}; {advice ?? "choose another backup, or copy the file there"}");
+            $"{file} is missing in the backup storage; {advice ?? "choose another backup, or copy the file there"}");
     }
 
     /// <summary>Returns a warning that names the last complete backup, or null if the file is complete.</summary>

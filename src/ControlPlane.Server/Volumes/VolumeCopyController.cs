@@ -10,6 +10,7 @@ using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Volumes;
 
@@ -138,6 +139,8 @@ internal sealed class VolumeCopyController : IController
         var operation = new VolumeOperation(item, _context.Client, _context.Time, running.Cancellation.Token)
         {
             OnRejected = Warn,
+            OnStorageError = failure =>
+                _context.Logger.LogWarning("the backup storage failed for {Key}: {Reason}", item.Key, failure.Message),
         };
 
         // The store rejects this client's writes once the term has ended.

@@ -36,6 +36,9 @@ internal sealed class VolumeOperation(
     /// <summary>Called once for each status write that is rejected, which is then retried.</summary>
     public Action<string>? OnRejected { get; init; }
 
+    /// <summary>Receives the errors that <see cref="MessageOf"/> withholds.</summary>
+    public Action<Exception>? OnStorageError { get; init; }
+
     /// <summary>Returns the typed view of a VolumeBackup, VolumeRestore or VolumeMove.</summary>
     public static IResource RecordOf(ResourceObject item)
     {
@@ -76,7 +79,7 @@ internal sealed class VolumeOperation(
         {
             // Older backups are deleted only once the status names the new file.
             if (!await PersistAsync(phase, result)) return null;
-            if (await prune(file) is { } problem)
+            if (await PruneAsync(prune, file) is { } problem)
             {
                 result["message"] = result.TextOrNull("message") is { } first ? $"{first}; also, {problem}" : problem;
             }
@@ -87,6 +90,16 @@ internal sealed class VolumeOperation(
         return result.TextOrNull("message");
     }
 
+    /// <summary>Returns what the namespace's users may read about a failure.</summary>
+    private string MessageOf(Exception failure)
+    {
+        // The storage's errors name the administrator's bucket, endpoint, account or directory.
+        var isOfStorage = failure is IOException or UnauthorizedAccessException && RecordOf(item) is not VolumeMove;
+        if (!isOfStorage) return Excerpt.Of(failure.Message, 1000);
+        OnStorageError?.Invoke(failure);
+        return "the backup storage failed, or rejected the request; an administrator finds why in the leader's log";
+    }
+
     private static VolumeCopyStatus StatusOf(ResourceObject item) => RecordOf(item) switch
     {
         VolumeBackup backup => backup.Status,
@@ -94,6 +107,18 @@ internal sealed class VolumeOperation(
         VolumeMove move => move.Status,
         _ => throw new InvariantViolationException($"{item.Key} is not a volume copy"),
     };
+
+    private async Task<string?> PruneAsync(Func<string, Task<string?>> prune, string file)
+    {
+        try
+        {
+            return await prune(file);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            return $"cannot delete old backups: {MessageOf(failure)}";
+        }
+    }
 
     private async Task<(string Phase, JsonObject Result)> CopyAsync(Func<Task<JsonObject>> work)
     {
@@ -120,7 +145,7 @@ internal sealed class VolumeOperation(
         {
             // An outage of the store and a cancellation are not results. After an outage, the operation is run again.
             stop.ThrowIfCancellationRequested();
-            return (VolumeCopyPhase.Failed, new() { ["message"] = Excerpt.Of(failure.Message, 1000) });
+            return (VolumeCopyPhase.Failed, new() { ["message"] = MessageOf(failure) });
         }
     }
 

@@ -99,12 +99,12 @@ public sealed class VolumeOperationTests : IDisposable
         var time = new FakeTimeProvider();
         var steps = new List<string>();
         var first = new VolumeOperation(item, _api, time, Stop) { OnRejected = _ => steps.Add("rejected") };
-        var running = first.RunAsync(CopyAsync, _ => throw new IOException("the leader crashes"));
+        var running = first.RunAsync(CopyAsync, _ => throw new InvalidOperationException("the leader crashes"));
         await AdvanceUntilAsync(() => _api.AttemptedWrites.Count > 5);
         Assert.False(running.IsCompleted);
         _api.Reject = (_, _) => null;
         await AdvanceUntilAsync(() => running.IsCompleted);
-        await Assert.ThrowsAsync<IOException>(() => running);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => running);
         Assert.Equal("Succeeded", _api.Find<VolumeBackup>("ns", "b")!.Status.Phase);
 
         await new VolumeOperation(item, _api, time, Stop).RunAsync(CopyAsync, Task.FromResult<string?>);
@@ -174,6 +174,25 @@ public sealed class VolumeOperationTests : IDisposable
             """));
         await FailsAsync(placement.ChooseAsync(null, excluded: "a"), "has nodeName: a");
         await FailsAsync(placement.ChooseAsync("b"), "has nodeName: a");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_error_of_the_storage_goes_to_the_log_and_not_to_the_team(bool isStored)
+    {
+        var denial = new IOException("s3://vault: denied for the account 1234");
+        Exception? logged = null;
+        var backup = Create(VolumeBackup.Resource, "b", """{"claim": "data"}""");
+        var operation = new VolumeOperation(backup, _api, TimeProvider.System, Stop)
+        {
+            OnStorageError = failure => logged = failure,
+        };
+        var copy = isStored
+            ? Task.FromResult(new JsonObject { ["file"] = "f" }) : Task.FromException<JsonObject>(denial);
+        Assert.Contains("an administrator", await operation.RunAsync(() => copy, _ => throw denial));
+        Assert.DoesNotContain("vault", _api.Dump());
+        Assert.Same(denial, logged);
     }
 
     [Fact]
