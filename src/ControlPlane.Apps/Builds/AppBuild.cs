@@ -1,7 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Views;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
@@ -23,25 +25,44 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     private const string Process = "build";
 
     // Standard output carries the result, so the command's output goes to standard error. The subdirectory of the
-    // cache belongs to the user, which some tools require of $HOME.
+    // cache belongs to the user, which some tools require of $HOME. Few volumes enforce their size, so a cache above $1
+    // KiB is emptied. Go makes its own read-only.
     private const string Script = """
         mkdir -p "$HOME"; cd /app; tar xf - --strip-components=1
-        /bin/sh -ec "$0" >&2 </dev/null
+        code=0; /bin/sh -ec "$0" >&2 </dev/null || code=$?
+        used=$(du -sk "$HOME" 2>/dev/null) || :; used=${used%%[!0-9]*}
+        if [ "$1" -gt 0 ] && [ "${used:-0}" -gt "$1" ]; then
+          echo "The cache has $((used / 1024)) MiB, and is emptied; build.cache sets its size" >&2
+          chmod -R u+w "$HOME" || :; rm -rf "$HOME" || :
+        fi
+        [ $code = 0 ] || exit $code
         tar cf - .
         """;
+
+    // A scheduler's verdict, and a live agent's first report, each take much less.
+    private static readonly TimeSpan SchedulingTime = TimeSpan.FromSeconds(10), ReportTime = TimeSpan.FromSeconds(60);
 
     /// <param name="app">Its image is the base image, which must have been pushed.</param>
     /// <param name="output">Receives the built directory as a tar archive.</param>
     public async Task RunAsync(
         AppVersion app, string command, DirectoryLayer source, Stream output, CancellationToken stop)
     {
-        var pod = PodOf(app, await CacheAsync(app, stop), timeout);
+        var cache = await CacheAsync(app, stop);
         await using var input = await source.OpenTarAsync(stop);
         terminal.Out.WriteLine($"{Process}: running");
         var started = TimeProvider.System.GetTimestamp();
-        var code = await new OneOffPod(cluster, store, terminal, timeout).RunAsync(pod,
-            ["/bin/sh", "-ec", Script.ReplaceLineEndings("\n"), command.ReplaceLineEndings("\n")],
-            () => input, output, stop);
+        int code;
+        try
+        {
+            code = await RunWithAsync(cache);
+        }
+        catch (CacheUnavailableException stuck)
+        {
+            terminal.Error.WriteLine($"warning: building without a cache: {stuck.Message.TrimEnd('.')}. If its node is "
+                + $"gone for good: controlplane delete pvc {cache} -n {app.Namespace}");
+            code = await RunWithAsync(null);
+        }
+
         if (code != 0)
         {
             // 137 is SIGKILL: the pod has outlived the timeout, or its memory limit.
@@ -51,6 +72,34 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
 
         var elapsed = TimeProvider.System.GetElapsedTime(started);
         terminal.Out.WriteLine($"{Process}: succeeded in {elapsed.TotalSeconds:F1}s");
+
+        Task<int> RunWithAsync(string? claim)
+        {
+            // A tenth stays free, so that a volume that does enforce its size is emptied too.
+            var limitKiB = claim is null ? 0 : Quantity.Parse(app.Settings.Build.CacheSize).Value / 1024 / 10 * 9;
+            string[] words =
+                ["/bin/sh", "-ec", Script.ReplaceLineEndings("\n"), command.ReplaceLineEndings("\n"), $"{limitKiB}"];
+            var runner = new OneOffPod(cluster, store, terminal, timeout)
+            {
+                OnPending = claim is null ? null : pod => RequireNode(pod, TimeProvider.System.GetElapsedTime(started)),
+            };
+            return runner.RunAsync(PodOf(app, claim, timeout), words, () => input, output, stop);
+        }
+    }
+
+    // A developer may not read nodes, so only the pod shows that the cache's node is down, drained or full.
+    private static void RequireNode(Pod pod, TimeSpan waited)
+    {
+        if (!pod.IsBound && waited > SchedulingTime && pod.Status.Conditions.Find("PodScheduled") is { } verdict)
+        {
+            throw new CacheUnavailableException($"{verdict.Message}");
+        }
+
+        var isUnreported = pod.IsBound && pod.Status.ContainerStatuses is [];
+        if (isUnreported && (waited > ReportTime || pod.Metadata.IsBeingDeleted))
+        {
+            throw new CacheUnavailableException($"node {pod.Spec.NodeName} does not respond");
+        }
     }
 
     /// <param name="cache">The name of a claim, or null.</param>
@@ -111,4 +160,6 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
 
         return name;
     }
+
+    private sealed class CacheUnavailableException(string message) : Exception(message);
 }

@@ -23,9 +23,9 @@ internal sealed class AppImageBuilder(
     /// <summary>Does what changes nothing in the cluster and takes little time.</summary>
     /// <returns>The app as far as it is known, and the step that builds it.</returns>
     public async Task<(AppVersion App, Func<Task<BuiltApp>> BuildAsync)> PrepareAsync(
-        DeployPlan plan, List<string> files, AppVersion app, CancellationToken stop)
+        DeployPlan plan, List<string> files, AppVersion app, AppVersion? current, CancellationToken stop)
     {
-        if (plan is LayerPlan layered) return await PrepareLayerAsync(layered, files, app, stop);
+        if (plan is LayerPlan layered) return await PrepareLayerAsync(layered, files, app, current, stop);
         if (plan is DockerfilePlan { Dockerfile: var dockerfile })
         {
             var build = new DockerfileBuild(request, $"localhost/controlplane/{app.Namespace}/{app.Name}", _terminal);
@@ -44,12 +44,19 @@ internal sealed class AppImageBuilder(
     public void Dispose() => _dockerfileBuild?.Dispose();
 
     private async Task<(AppVersion, Func<Task<BuiltApp>>)> PrepareLayerAsync(
-        LayerPlan plan, List<string> files, AppVersion app, CancellationToken stop)
+        LayerPlan plan, List<string> files, AppVersion app, AppVersion? current, CancellationToken stop)
     {
-        var basis = await ReadAsync("--from", plan.From, stop);
+        // Whoever can write a release must not get the caller to read a local file, or another team's image.
+        var isOwn = current?.Image.Split('@') is [var repository, var digest] && !digest.Contains('/')
+            && repository == $"{target.Registry}/{target.Repository}";
+        var bases = new BaseImages(
+            plan, isOwn ? current : null, name => ReadAsync("--from", name, stop), _terminal.Error);
+        var basis = await bases.ChooseAsync();
+        var baseName = bases.Describe(basis);
+        app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Base] = baseName } };
         var user = app.UserId ?? (app.IsAdopted ? null : DefaultUserOf(basis, app.Port));
         publisher.Owner = (int)(user ?? 0);
-        var source = await PackAsync(plan.From, files, stop);
+        var source = await PackAsync(baseName, files, stop);
         var unbuilt = Finish(source, isHome: user > 0);
         return (unbuilt.App, plan.BuildScript.Length == 0 ? () => Task.FromResult(unbuilt) : BuildAsync);
 

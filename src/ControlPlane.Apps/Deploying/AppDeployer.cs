@@ -43,7 +43,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var current = last?.Version;
         if (current is not null && AppDefinition.HasOnlyImage(request)) definition = definition.InheritFrom(current);
         var settings = definition.Settings;
-        var planner = await NewPlannerAsync(store, new(directory, files.Paths), definition, current, stop);
+        var planner = await NewPlannerAsync(store, files.Paths, definition, current, stop);
         var plan = planner.Plan();
         if (definition.IsInherited)
         {
@@ -69,7 +69,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
 
         using var publisher = await ImagePush.NewPublisherAsync(cluster, Mirrors(), terminal, stop);
         using var builder = new AppImageBuilder(request, session, publisher, target, givenPort is null && port != 0);
-        (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, stop);
+        (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, current, stop);
 
         // The release validates again under its lock. This check fails before minutes are spent on a build.
         var isNameChosen = request.Name is not null && !request.IsCommit;
@@ -96,15 +96,17 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
     }
 
     private async Task<DeployPlanner> NewPlannerAsync(
-        AppStore store, Project project, AppDefinition definition, AppVersion? current, CancellationToken stop)
+        AppStore store, List<string> files, AppDefinition definition, AppVersion? current, CancellationToken stop)
     {
         var previous = await store.ListAsync(Deployment.Resource, stop);
         var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
         var stored = current?.Flags
             ?? (previous is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null);
+        stored ??= new Dictionary<string, string>();
+        var project = new Project(request.Directory, files) { HasDefaultsOfV04 = DeployFlags.HasDefaultsOfV04(stored) };
         return new(request, project, definition.Processes, definition.Settings)
         {
-            Stored = stored ?? new Dictionary<string, string>(),
+            Stored = stored,
             Namespace = store.Namespace,
             IsAdopted = isAdopted,
         };

@@ -87,6 +87,14 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
 
             var elapsed = TimeProvider.System.GetElapsedTime(started);
             var waiting = check.Describe(worst) ?? WaitingReasonOf(worst, process) ?? ReasonForNoPod(all);
+
+            // A Job that may not create its pod, as under a quota, reports that only in an event.
+            if (isJob && worst is null && await LastEventAsync(workload.Uid, "FailedCreate", stop) is { } rejection)
+            {
+                waiting = $"its pod is rejected: {rejection}";
+                if (failure is not null) failure = waiting;
+            }
+
             if (worst is not null && check.HasFailed(worst)) failure = waiting;
             if (worst is not null) failure = FailureOf(worst, process) ?? failure;
             if (elapsed > timeout) failure ??= $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}";
@@ -104,6 +112,15 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
 
             return false;
         }
+    }
+
+    /// <summary>Returns the code with which a pod of this version's process has exited, or null.</summary>
+    public async Task<int?> ExitCodeOfAsync(string process, ResourceObject deployment, CancellationToken stop)
+    {
+        var template = deployment.ToDocument().Object("spec", "template");
+        var pods = (await PodsOfAsync(process, stop)).Where(pod => IsOf(template, pod));
+        var statuses = pods.Select(pod => StatusOf(pod, process));
+        return statuses.Max(status => (status?.State.Terminated ?? status?.LastState.Terminated)?.ExitCode);
     }
 
     /// <summary>Waits until the pods of a Deployment that was scaled to zero have exited.</summary>
@@ -159,14 +176,17 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         return lines;
     }
 
-    private async Task<string?> ProbeFailureAsync(Pod pod, CancellationToken stop)
+    private Task<string?> ProbeFailureAsync(Pod pod, CancellationToken stop) =>
+        LastEventAsync(pod.Metadata.Uid, "Unhealthy", stop);
+
+    private async Task<string?> LastEventAsync(string uid, string reason, CancellationToken stop)
     {
         try
         {
-            var query = new ListQuery(app.Namespace, FieldSelector: $"involvedObject.uid={pod.Metadata.Uid}");
+            var query = new ListQuery(app.Namespace, FieldSelector: $"involvedObject.uid={uid}");
             return (await context.Store.Client.ListAsync(Event.Resource, query, stop)).Items
                 .OrderBy(one => one.ResourceVersion).Select(one => one.As<Event>())
-                .LastOrDefault(one => one.Reason == "Unhealthy")?.Message;
+                .LastOrDefault(one => one.Reason == reason)?.Message;
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {

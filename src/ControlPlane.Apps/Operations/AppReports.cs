@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
@@ -66,8 +67,9 @@ internal static class AppReports
     public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)
     {
         await app.Store.CurrentAsync(stop);
-        var releases = (await app.Store.ReleasesAsync(stop)).Select(release => release.ToJson()).Reverse();
-        Print(app.Terminal, isJson, releases, "number", "description", "user", "time");
+        var releases = (await app.Store.ReleasesAsync(stop)).Select(release => release.ToJson()).Reverse().ToList();
+        foreach (var release in releases) release["base"] = release.TextOrNull("flags", DeployFlags.Base);
+        Print(app.Terminal, isJson, releases, "number", "description", "user", "time", "base");
     }
 
     public static async Task ConfigAsync(AppSession app, string? name, bool isJson, CancellationToken stop)

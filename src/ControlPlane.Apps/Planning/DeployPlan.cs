@@ -18,6 +18,12 @@ internal sealed record LayerPlan(
     SortedDictionary<string, string> Processes, Dictionary<string, string> Flags, string From, string BuildScript)
     : DeployPlan(Processes, Flags)
 {
+    /// <summary>Whether the project's files have chosen the base image, and not the user.</summary>
+    public bool IsDetected { get; init; }
+
+    /// <summary>The lowest version of the runtime that the project accepts, or null.</summary>
+    public Version? MinimumVersion { get; init; }
+
     /// <summary><c>NAME=value</c>, for names that the base image does not set.</summary>
     public IReadOnlyList<string> Defaults { get; init; } = [];
 

@@ -16,8 +16,8 @@ internal sealed partial class DeployPlanner(
     DeployRequest request, Project project, SortedDictionary<string, string> processes, AppSettings settings)
 {
     public const string PortFlag = AppVersion.FlagAnnotationPrefix + "port";
+    public const string FromFlag = AppVersion.FlagAnnotationPrefix + "from";
 
-    private const string FromFlag = AppVersion.FlagAnnotationPrefix + "from";
     private const string IsFromDetectedFlag = AppVersion.FlagAnnotationPrefix + "from-detected";
     private const string MethodFlag = AppVersion.FlagAnnotationPrefix + "method";
     private const string ByDockerfile = "dockerfile", ByImage = "image", WithoutRecipe = "none";
@@ -115,18 +115,41 @@ internal sealed partial class DeployPlanner(
 
         // The version is the base image's, which a recipe does not choose if one is given.
         List<string> used = [.. recipe?.Files ?? []];
-        if (!isGiven && recipe?.VersionFile is { } versionFile && !used.Contains(versionFile)) used.Add(versionFile);
+        if (!isGiven && recipe?.Version.File is { } versionFile && !used.Contains(versionFile)) used.Add(versionFile);
         List<string> report = recipe is null ? [] : [$"Detected {recipe.Title}: {string.Join(", ", used)}"];
         if (web is not null) report.Add($"web: {web}");
         if (script.Length == 0) report.Add("No build: the files are deployed as they are");
         else if (CustomBuild is not null) report.Add($"Building with build.command of {Appfile.FileName}");
+        var problems = new List<string>();
+        if (WorkspaceProblem(stack) is { } incomplete) problems.Add(incomplete);
+        if (web is not null && recipe!.WebProblem is { } unfit) problems.Add(unfit);
+        if (!isGiven && recipe?.Version.Problem is { } unknown)
+        {
+            problems.Add($"{unknown}; write a version number there, or set from in {Appfile.FileName}");
+        }
+
+        // An app that already runs with such a problem must still be able to deploy.
+        if (problems.Count > 0 && !project.HasDefaultsOfV04) throw new InputException(problems[0]);
         return new(web is null ? processes : WithWeb(web), flags, from, script)
         {
             Defaults = recipe?.Defaults ?? [],
             Variables = CustomBuild is null ? recipe?.Variables ?? [] : [],
             Report = report,
-            Warnings = IgnoredFiles(used, hasRecipe: recipe is not null),
+            Warnings = [.. problems, .. IgnoredFiles(used, hasRecipe: recipe is not null)],
+            IsDetected = !isGiven,
+            MinimumVersion = recipe?.Version.Minimum,
         };
+    }
+
+    private string? WorkspaceProblem(AppStack? stack)
+    {
+        if (CustomBuild is not null || Workspace.Around(request.Directory, stack) is not { } workspace) return null;
+        if ((workspace.Sibling ?? workspace.LockFile) is not { } missing) return null;
+        var problem = $"{workspace.Member} is part of a workspace, and its build would lack {missing}; deploy the "
+            + "workspace's root, with a Procfile or --command that starts this member";
+
+        // The installer would fetch whatever a public registry has under the sibling's name.
+        return workspace.Sibling is null ? problem : throw new InputException(problem);
     }
 
     private List<string> IgnoredFiles(List<string> used, bool hasRecipe)

@@ -18,11 +18,14 @@ internal sealed record BuildRecipe(string Title, string BaseImage, string Comman
         mkdir -p "$native"
         """;
 
-    /// <summary>The project files that the recipe honors, apart from <see cref="VersionFile"/>.</summary>
+    /// <summary>The project files that the recipe honors, apart from that of <see cref="Version"/>.</summary>
     public IReadOnlyList<string> Files { get; init; } = [];
 
-    /// <summary>The file that has chosen the tag of <see cref="BaseImage"/>, if any.</summary>
-    public string? VersionFile { get; init; }
+    /// <summary>What has chosen the tag of <see cref="BaseImage"/>.</summary>
+    public RuntimeVersion Version { get; init; } = new(null, null);
+
+    /// <summary>Why <see cref="WebCommand"/> is unfit for production, with the remedy, or null.</summary>
+    public string? WebProblem { get; init; }
 
     /// <summary>The usual command of <c>web</c>, if the project has one. It relies on the recipe's build.</summary>
     public string? WebCommand { get; init; }

@@ -30,7 +30,7 @@ internal static class DotNetRecipe
         return new(isWeb ? "ASP.NET" : ".NET", $"mcr.microsoft.com/dotnet/sdk:{tag}", command)
         {
             Files = [chosen, .. locks],
-            VersionFile = versionFile,
+            Version = new(tag, versionFile),
             WebCommand = isWeb ? start : null,
 
             // global.json may choose an SDK whose image lacks the project's older runtime.
@@ -47,11 +47,21 @@ internal static class DotNetRecipe
         var sdk = project.ReadJson("global.json").Object("sdk");
         if (Version.TryParse(sdk.Text("version"), out var pinned))
         {
+            // These policies accept a later SDK, which a later target framework needs.
+            var mayRoll = sdk.Text("rollForward").ToLowerInvariant() is "major" or "latestmajor";
+            var (target, file) = TargetOf(project, path);
+            if (mayRoll && file is not null && RuntimeVersion.Parse(target) > pinned) return (target, "global.json");
+
             // The image of a series has only its newest feature band.
             var isExact = sdk.Text("rollForward").ToLowerInvariant() is "" or "patch" or "latestpatch" or "disable";
             return (pinned.ToString(isExact && pinned.Build >= 100 ? 3 : 2), "global.json");
         }
 
+        return TargetOf(project, path);
+    }
+
+    private static (string Tag, string? File) TargetOf(Project project, string path)
+    {
         foreach (var file in (string[])[path, "Directory.Build.props"])
         {
             if (project.Find(file, @"<TargetFramework>\s*net([0-9]+\.[0-9])") is { } target) return (target, file);

@@ -10,7 +10,7 @@ internal static partial class GoRecipe
         mkdir -p .local/bin; ln -sf /app/bin/* .local/bin/
         """;
 
-    // The versions in go.mod are minimums, and the newest toolchain compiles with the semantics that they name.
+    // The versions in go.mod are minimums, and a newer toolchain compiles with the semantics that they name.
     public static BuildRecipe? Detect(Project project)
     {
         if (!project.Has("go.mod")) return null;
@@ -18,9 +18,11 @@ internal static partial class GoRecipe
             .Select(path => path.Split('/') is [.., var parent, _] ? parent : RootNameOf(project)).Distinct().ToList();
         var server = commands.Count == 1 ? commands[0] : commands.Find(name => name == RootNameOf(project))
             ?? commands.Find(name => name is "web" or "server" or "api");
+        var minimum = project.Find("go.mod", @"^go\s+([0-9]+(?:\.[0-9]+)*)") ?? "1";
         return new("Go", "golang:1", Build)
         {
             Files = project.Existing("go.mod", "go.sum"),
+            Version = RuntimeVersion.Of(seriesLength: 2, ("go.mod", $">={minimum}")),
             WebCommand = server is null ? null : BuildRecipe.Quote($"bin/{server}"),
         };
     }

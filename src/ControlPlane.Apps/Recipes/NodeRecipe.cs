@@ -19,7 +19,7 @@ internal static class NodeRecipe
 
     // A bundler's output needs a server. Paths without a file get index.html, for routing in the browser.
     private const string SiteServer = $"""
-        for site in dist build out _site public ''; do [ -f "$site/index.html" ] && break; done
+        for site in dist build out _site public dist/*/browser ''; do [ -f "$site/index.html" ] && break; done
         if [ -z "$site" ]; then
           echo 'The build wrote no index.html to dist, build, out, _site or public; add a start script'; exit 1
         fi
@@ -59,12 +59,27 @@ internal static class NodeRecipe
         steps.Add(manager.Install);
         if (build is not null) steps.Add($"{manager.Name} run {build}");
         var start = HasScript("start") ? $"{manager.Name} start" : MainOf(project, package);
+        var development = NodeServer.FindDevelopmentServer(package, out var isAlone);
+        var isReplaceable = start is null || (development is not null && isAlone);
+        if (isReplaceable && build is not null && !project.HasDefaultsOfV04)
+        {
+            start = NodeServer.OfBuild(package);
+            development = null;
+        }
+
+        // Astro writes a file for each page, so an unknown path is a 404.
+        var hasPages = NodeServer.DependsOn(package, "astro") && !project.HasDefaultsOfV04;
+        var serveSite = hasPages ? ServeSite.Replace(" --single", "") : ServeSite;
+        var image = $"node:{version.Tag ?? "lts"}{project.ImageVariant}";
         var isSite = start is null && build is not null;
-        return new($"Node.js with {manager.Name}", $"node:{version.Tag ?? "lts"}-slim", string.Join('\n', steps))
+        return new($"Node.js with {manager.Name}", image, string.Join('\n', steps))
         {
             Files = manager.LockFile is null ? ["package.json"] : ["package.json", manager.LockFile],
-            VersionFile = version.File,
-            WebCommand = isSite ? ServeSite : start,
+            Version = version,
+            WebCommand = isSite ? serveSite : start,
+            WebProblem = development is null ? null
+                : $"the start script \"{Excerpt.Of(development, 80)}\" runs a development server; name the command "
+                    + "for production in a Procfile, or remove that script to serve what the build script writes",
             WebSetup = isSite ? SiteServer : "",
             ServedPrefixes = isSite ? ["public/", "static/", "dist/", "build/", "out/", "_site/"] : [],
             Defaults = ["NODE_ENV=production"],

@@ -14,6 +14,12 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
 
     private readonly HashSet<string> _paths = [.. paths];
 
+    /// <summary>Whether 0.4 or earlier first deployed the app. Recipes then keep the choices of that release.</summary>
+    public bool HasDefaultsOfV04 { get; init; }
+
+    /// <summary>The suffix of the official image's tag. Only the full images have a compiler and libraries.</summary>
+    public string ImageVariant => HasDefaultsOfV04 ? "-slim" : "";
+
     /// <summary>All paths except those of installed dependencies and hidden directories.</summary>
     public IEnumerable<string> Sources => paths.Where(path =>
         !IsInDependency(path) && !path.Split('/').SkipLast(1).Any(parent => parent.StartsWith('.')));

@@ -1,9 +1,9 @@
 namespace ControlPlane.Apps.Recipes;
 
-/// <summary>Installs a Python project's packages into <c>/app/.local</c> with pip.</summary>
+/// <summary>Installs a Python project's packages into <c>/app/.local</c>.</summary>
 internal static class PythonRecipe
 {
-    // A lock file's own tool converts it for pip. The tool stays out of the image.
+    // A lock file's tool stays out of the image.
     private const string Functions = """
         export PYTHONUSERBASE=/app/.local PIP_BREAK_SYSTEM_PACKAGES=1 PIP_DISABLE_PIP_VERSION_CHECK=1
         export PIP_CACHE_DIR="$native/pip" PATH="$PATH:$TMPDIR/tools/bin"
@@ -33,12 +33,24 @@ internal static class PythonRecipe
         fi
         """;
 
-    private const string InstallLocked = """
-        pip_install --no-deps -r "$TMPDIR/requirements.txt"
+    // Only a lock file's own tool honors its indexes and hashes, and each installs into a virtual environment. This
+    // one's site-packages is also that of `pip install --user`. The system's packages would count as installed, so they
+    // become visible only afterward.
+    private const string CreateEnvironment = """
+        python3 -m venv --without-pip /app/.local
+        export VIRTUAL_ENV=/app/.local UV_PROJECT_ENVIRONMENT=/app/.local UV_PYTHON=/app/.local/bin/python3
+        export UV_PYTHON_DOWNLOADS=never UV_LINK_MODE=copy UV_CACHE_DIR="$native/uv" PIPENV_VERBOSITY=-1
+        export POETRY_CACHE_DIR="$native/poetry" PIPENV_CACHE_DIR="$native/pipenv" PIPENV_DONT_LOAD_ENV=1
+        """;
+
+    private const string InstallProject = """
+        python3 -m venv --without-pip --system-site-packages /app/.local; unset VIRTUAL_ENV
         if [ -f pyproject.toml ] && ! pip_install --no-deps . >"$TMPDIR/log" 2>&1; then
           echo 'The project cannot be installed as a package; only its dependencies are installed'
         fi
         """;
+
+    private const string UvSync = "uv sync --frozen --no-dev --no-install-project --no-editable";
 
     public static BuildRecipe? Detect(Project project)
     {
@@ -50,10 +62,11 @@ internal static class PythonRecipe
             ("Pipfile", project.Find("Pipfile", """^python_(?:full_)?version *= *["'](.+?)["']""")),
             ("pyproject.toml", project.Find("pyproject.toml", """^(?:requires-)?python *= *["'](.+?)["']""")));
         var command = $"{BuildRecipe.NativeCache}\n{Functions}\n{install}";
-        var recipe = new BuildRecipe($"Python with {tool}", $"python:{version.Tag ?? "3"}-slim", command)
+        var image = $"python:{version.Tag ?? "3"}{project.ImageVariant}";
+        var recipe = new BuildRecipe($"Python with {tool}", image, command)
         {
             Files = files,
-            VersionFile = version.File,
+            Version = version,
 
             // Standard output is a pipe, which Python would buffer until the process exits.
             Defaults = ["PYTHONUNBUFFERED=1"],
@@ -67,26 +80,30 @@ internal static class PythonRecipe
         if (project.Has("uv.lock"))
         {
             return ("uv", project.Existing("pyproject.toml", "uv.lock"),
-                Locked("uv", "uv export --quiet --frozen --no-dev --no-emit-project --no-hashes --no-editable -o"));
+                Locked("uv", $"{Check("uv lock --locked")}\n{UvSync}"));
         }
 
         if (project.Has("poetry.lock"))
         {
             return ("Poetry", project.Existing("pyproject.toml", "poetry.lock"),
-                Locked("poetry poetry-plugin-export", "poetry export --without-hashes -o"));
+                Locked("poetry", "poetry install --only main --no-root --no-interaction"));
         }
 
         if (project.Has("Pipfile.lock"))
         {
-            return ("Pipenv", project.Existing("Pipfile", "Pipfile.lock"), Locked("pipenv", "pipenv requirements >"));
+            return ("Pipenv", project.Existing("Pipfile", "Pipfile.lock"),
+                Locked("pipenv", $"{(project.Has("Pipfile") ? Check("pipenv verify") : "")}\npipenv sync"));
         }
 
         if (project.Has("pyproject.toml")) return ("pip", ["pyproject.toml"], InstallProjectOrDependencies);
 
         // django-admin startproject writes no list of dependencies.
         return DjangoRecipe.Matches(project) ? ("pip", [], "pip_install django") : null;
+
+        string Check(string command) => project.HasDefaultsOfV04
+            ? $"{command} || echo 'warning: the lock file is out of date; installing only what it lists'" : command;
     }
 
-    private static string Locked(string packages, string export) =>
-        $"need_tool {packages}\n{export} \"$TMPDIR/requirements.txt\"\n{InstallLocked}";
+    private static string Locked(string tool, string install) =>
+        $"need_tool {tool}\n{CreateEnvironment}\n{install}\n{InstallProject}";
 }

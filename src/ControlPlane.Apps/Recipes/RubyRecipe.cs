@@ -37,7 +37,7 @@ internal static class RubyRecipe
         var recipe = new BuildRecipe("Ruby", $"ruby:{version.Tag ?? "latest"}", $"{BuildRecipe.NativeCache}\n{Install}")
         {
             Files = project.Existing("Gemfile", "Gemfile.lock"),
-            VersionFile = version.File,
+            Version = version,
             Variables = variables,
             WebCommand = project.Has("config.ru") ? RackServerOf(project) : null,
         };

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Apps.Recipes;
 
@@ -9,18 +10,40 @@ namespace ControlPlane.Apps.Recipes;
 internal sealed partial record RuntimeVersion(string? Tag, string? File)
 {
     /// <summary>Matches the first line of a file such as <c>.nvmrc</c>.</summary>
-    public const string FirstLine = @"^[ \t]*([^#\s].*)";
+    public const string FirstLine = @"^[ \t]*([^#\s][^#\r\n]*)";
+
+    /// <summary>The lowest version that the range allows, or null.</summary>
+    public Version? Minimum { get; init; }
+
+    /// <summary>Describes a source that takes precedence, but names no version of an official image.</summary>
+    public string? Problem { get; init; }
 
     /// <summary>Returns the first of the sources that has a valid version or range.</summary>
     /// <param name="seriesLength">The numbers that name a release series: 1 for Node.js 22, 2 for Python 3.12.</param>
     public static RuntimeVersion Of(int seriesLength, params (string File, string? Range)[] sources)
     {
-        foreach (var (file, range) in sources)
+        string? problem = null;
+        foreach (var (file, text) in sources)
         {
-            if (range is not null && TryResolve(range, seriesLength, out var tag)) return new(tag, file);
+            if (text is null or "system") continue;
+            var range = Decoration().Replace(text, "");
+            if (TryResolve(range, seriesLength, out var tag))
+            {
+                var minimum = Parse(LowerBound().Match(range.Split("||")[^1]).Groups[1].Value);
+                return new(tag, file) { Minimum = minimum, Problem = problem };
+            }
+
+            problem ??= $"{file} asks for \"{Excerpt.Of(text, 60)}\", which is no version of the official image";
         }
 
-        return new(null, null);
+        return new(null, null) { Problem = problem };
+    }
+
+    /// <summary>Reads the numbers at the start of a version such as <c>3.14.0rc1</c>, or returns null.</summary>
+    public static Version? Parse(string? text)
+    {
+        var numbers = $"{Bound().Match(text ?? "").Groups["numbers"].Value}.0.0".Split('.').Take(3);
+        return Version.TryParse(string.Join('.', numbers), out var version) ? version : null;
     }
 
     /// <summary>Returns a tool's entry in the file of asdf and mise.</summary>
@@ -32,7 +55,7 @@ internal sealed partial record RuntimeVersion(string? Tag, string? File)
     {
         tag = null;
         var newest = range.Split("||")[^1].Split(" - ")[^1].Trim();
-        if (newest is "*" or "lts/*") return true;
+        if (newest is "" or "*" or "x" or "lts/*" or "lts" or "latest" or "node" or "stable") return true;
         if (NodeCodeName().Match(newest) is { Success: true } name)
         {
             tag = name.Groups[1].Value.ToLowerInvariant();
@@ -66,6 +89,13 @@ internal sealed partial record RuntimeVersion(string? Tag, string? File)
         if (series.Length > 0) series[^1]--;
         return series;
     }
+
+    // Ruby's patch level, RVM's gemset, pyenv's virtualenv, and uv's name for the usual Python.
+    [GeneratedRegex(@"(?<=[0-9])(-?p[0-9]+)?(@.*|/envs/.*)?\z|^cpython[-@]?")]
+    private static partial Regex Decoration();
+
+    [GeneratedRegex(@"(?:>=?|\^|~=) *v?([0-9.]+)")]
+    private static partial Regex LowerBound();
 
     [GeneratedRegex(@"^lts/([A-Za-z]+)\z")]
     private static partial Regex NodeCodeName();

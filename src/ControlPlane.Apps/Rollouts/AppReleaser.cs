@@ -55,6 +55,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
             var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
             request = request with { Version = baseline.Complete(request.Version) };
+            request = request with { Version = await LegacyCheck.ApplyAsync(context, request.Version, stop) };
             await AppRollout.ValidateAsync(Store, request.Version, stop);
             var databases = new DatabaseProvisioner(context, held);
             request = await databases.ProvideAsync(request, current?.Version, stop);

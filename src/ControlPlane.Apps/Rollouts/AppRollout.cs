@@ -231,7 +231,28 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             }
 
             // All of them are written first, so that they start in parallel.
-            foreach (var process in group) await _follower.WaitAsync(process, _written[KeyOf(process)], stop);
+            foreach (var process in group) await FollowAsync(process, stop);
+        }
+    }
+
+    // Heroku starts only web, so its Procfiles also have lines for one-off commands.
+    private async Task FollowAsync(string process, CancellationToken stop)
+    {
+        var key = KeyOf(process);
+        var isNew = (isFirst && !App.IsAdopted) || _original[key] is null;
+        var mayBeOneOff = isNew && App.HasWeb && process != Procfile.Web && App.Settings.Of(process).Replicas is null;
+        try
+        {
+            await _follower.WaitAsync(process, _written[key], stop);
+        }
+        catch (UserException failure) when (mayBeOneOff)
+        {
+            if (await _follower.ExitCodeOfAsync(process, _written[key], stop) is not { } code) throw;
+            var hint = $"If it is a one-off command, set processes.{process}.replicas to 0 in {Appfile.FileName}.";
+            if (code != 0) throw new UserException(failure.Summary, [.. failure.Details, hint]);
+            await ChangeAsync(key, old => AppVersion.Scale(old, key.Name, 0), stop);
+            context.Error.WriteLine($"warning: {process} exited with code 0, and is scaled to 0 as a one-off command; "
+                + $"to run it continuously: controlplane app scale {process}=1");
         }
     }
 

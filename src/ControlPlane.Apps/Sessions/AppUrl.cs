@@ -58,6 +58,12 @@ internal static class AppUrl
         if (probe is null) return;
         url = probe.Url;
         var problem = probe.Problem;
+        if (probe.Status == 400)
+        {
+            terminal.Error.WriteLine($"warning: {url} responds with 400. The app probably rejects the host {url.Host}; "
+                + "in Django, add it to ALLOWED_HOSTS. Settings for Heroku may do that only if DYNO is set");
+        }
+
         if (probe.IsRefuted)
         {
             throw new UserException($"v{release.Number} runs, but {url} does not serve it: {problem}; "
@@ -102,6 +108,10 @@ internal static class AppUrl
         var pods = (await app.Store.ListAsync(Pod.Resource, stop))
             .Where(pod => IsCurrent(pod.As<Pod>().Metadata.Annotations)).Select(pod => pod.Uid);
         var result = await UrlProbe.SendAsync(url, address, [.. pods], stop);
+
+        // An app without the check need not speak HTTP/1.1, as with gRPC, and the proxy then responds with 502.
+        var isChecked = web.At("template", "metadata", "annotations", StartupRequest.Annotation) is not null;
+        if (result.IsBadGateway && !isChecked) return result with { IsRefuted = false };
 
         // The lock is already released, so the route may rightly lead to the pods of a later release.
         var wanted = web.Text("template", "metadata", "annotations", AppVersion.VersionAnnotation);

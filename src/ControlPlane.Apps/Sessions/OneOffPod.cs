@@ -21,6 +21,9 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
     /// <summary>The size of the terminal to allocate, or null for none.</summary>
     public (int Width, int Height)? Tty { get; init; }
 
+    /// <summary>Sees the pod repeatedly while it is pending. It may throw to give up, which deletes the pod.</summary>
+    public Action<Pod>? OnPending { get; init; }
+
     /// <param name="pod">From <see cref="AppVersion.IdlePod"/>.</param>
     /// <param name="openInput">Called once the command runs.</param>
     /// <returns>The command's exit code.</returns>
@@ -40,7 +43,7 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
             var container = pod.Items("spec", "containers").First().Text("name");
             var started = await ProgressIndicator.ShowAsync(terminal, $"starting pod/{key.Name}", Poll.UntilAsync(
                 () => store.Client.GetAsync<Pod>(key.Namespace, key.Name, stop),
-                now => now.Status.Phase != PodPhase.Pending || ProcessFollower.FailureOf(now, container) is not null,
+                now => HasStartedOrFailed(now, container),
                 ProcessFollower.PollInterval / 2, startTimeout, TimeProvider.System, stop));
             if (started.Status.Phase != PodPhase.Running)
             {
@@ -78,6 +81,13 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
             throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} "
                 + "It needs the permission to create pods/exec");
         }
+    }
+
+    private bool HasStartedOrFailed(Pod pod, string container)
+    {
+        if (pod.Status.Phase != PodPhase.Pending || ProcessFollower.FailureOf(pod, container) is not null) return true;
+        OnPending?.Invoke(pod);
+        return false;
     }
 
     private Task<WebSocket> ConnectAsync(ResourceKey pod, string container, string[] command, CancellationToken stop)

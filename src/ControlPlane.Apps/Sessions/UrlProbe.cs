@@ -17,6 +17,9 @@ internal sealed record UrlProbe(Uri Url, string? Problem, bool IsRefuted = false
     /// <summary>The status code, if the proxy has confirmed that it is the release's.</summary>
     public int? Status { get; init; }
 
+    /// <summary>Whether the proxy got no valid response from a pod.</summary>
+    public bool IsBadGateway { get; init; }
+
     /// <summary>Requests the URL at the proxy's address, without DNS. Follows only a redirect to HTTPS.</summary>
     /// <param name="pods">The UIDs of the release's web pods.</param>
     [SuppressMessage("Security", "CA5359", Justification = "Sends no credentials, and the CA may be private.")]
@@ -40,7 +43,10 @@ internal sealed record UrlProbe(Uri Url, string? Problem, bool IsRefuted = false
             if (response.Headers.TryGetValues(RouteProbe.Header, out var verdict))
             {
                 return verdict.First() == "true" ? new(url, null) { Status = code }
-                    : new(url, code >= 400 ? $"it responds with {code}" : "it leads to other pods", IsRefuted: true);
+                    : new(url, code >= 400 ? $"it responds with {code}" : "it leads to other pods", IsRefuted: true)
+                    {
+                        IsBadGateway = code == 502,
+                    };
             }
 
             // With another controller or an older proxy, the status code is all that there is to check.

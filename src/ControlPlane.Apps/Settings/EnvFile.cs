@@ -5,7 +5,7 @@ using ControlPlane.Platform;
 namespace ControlPlane.Apps.Settings;
 
 /// <summary>Reads config from a <c>.env</c> file. A <c>$</c> is never expanded, because passwords contain it.</summary>
-internal static class EnvFile
+internal static partial class EnvFile
 {
     // The size limit of a Secret.
     private const int SizeMaxBytes = 1 << 20;
@@ -29,8 +29,19 @@ internal static class EnvFile
     private static List<(string Name, string? Value)> Parse(string text, string path)
     {
         var variables = new List<(string Name, string? Value)>();
-        foreach (Match line in EnvSyntax.Line().Matches(text))
+        for (var position = 0; position < text.Length;)
         {
+            var line = EnvSyntax.Line().Match(text, position);
+            if (!line.Success) break;
+            if (line.Groups["invalid"].Success && ShellLine().Match(text, line.Index) is { Success: true } shell)
+            {
+                var parts = shell.Groups["part"].Captures.Select(part => part.Value);
+                variables.Add((shell.Groups["name"].Value, string.Concat(parts)));
+                position = shell.Index + shell.Length + 1;
+                continue;
+            }
+
+            position = line.Index + line.Length + 1;
             var name = line.Groups["name"];
             var value = line.Groups["value"];
             if (line.Groups["invalid"].Success || name.Success != value.Success)
@@ -49,6 +60,12 @@ internal static class EnvFile
     {
         ['\'', .. var quoted, _] => quoted.Replace(@"\'", "'"),
         ['"', .. var quoted, _] => EnvSyntax.Unescape(quoted, dollar: "$"),
-        _ => value.Split(" #")[0].Trim(),
+        _ => value.Split([" #", "\t#"], StringSplitOptions.None)[0].Trim(),
     };
+
+    // A shell's quoting of an apostrophe: 'it'\''s' or 'it'"'"'s'.
+    [GeneratedRegex("""
+        \G[\ \t]*(export[\ \t]+)? (?<name>\w+)= (?>('(?<part>[^']*)' | \\(?<part>') | "(?<part>'+)")+) [\ \t]*(\#.*)?$
+        """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Multiline)]
+    private static partial Regex ShellLine();
 }

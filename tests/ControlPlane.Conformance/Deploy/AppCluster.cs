@@ -4,7 +4,7 @@ using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Deploy;
 
-/// <summary>A cluster of one node, and a directory <c>shop</c> that is deployed to it at <c>shop.test</c>.</summary>
+/// <summary>A cluster, and a directory <c>shop</c> that is deployed to it at <c>shop.test</c>.</summary>
 internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
@@ -23,9 +23,9 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
     /// <summary>Further variables for the commands.</summary>
     public Dictionary<string, string> Environment { get; } = [];
 
-    public async Task StartAsync()
+    public async Task StartAsync(int nodeCount = 1)
     {
-        await _pool.StartAsync("usual");
+        await _pool.StartAsync([.. Enumerable.Repeat("usual", nodeCount)]);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, Scratch);
         await kubectl.OkAsync("label", "node", "machine-1", "controlplane.dev/ingress=true");
         var mirror = $"http://{RegistryAddress}";

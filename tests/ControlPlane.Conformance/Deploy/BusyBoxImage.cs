@@ -11,7 +11,7 @@ internal static class BusyBoxImage
     {
         var binary = TestImage.FindBinary("busybox");
         Assert.SkipWhen(binary is null, "busybox is not installed");
-        var links = ((string[])["sh", "cat", "sleep", "mkdir", "tar"])
+        var links = ((string[])["sh", "cat", "sleep", "mkdir", "tar", "du", "rm", "chmod"])
             .Select(name => TestImage.Link(TarEntryType.SymbolicLink, $"bin/{name}", binary));
         var binaries = TestImage.Binaries(["busybox", .. programs]);
         return TestImage.Of([], [binaries, TestImage.Layer([.. links])], TestImage.Gzip);

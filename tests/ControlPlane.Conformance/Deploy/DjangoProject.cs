@@ -7,19 +7,23 @@ namespace ControlPlane.Conformance.Deploy;
 internal static class DjangoProject
 {
     /// <summary>The name under which a stand-in for Docker Hub must have the image.</summary>
-    public const string ImageName = "library/python:3-slim";
+    public const string ImageName = "library/python:3";
 
     /// <summary>The path of a static file of Django's admin site.</summary>
     public const string AdminStyle = "/static/admin/css/base.css";
 
-    /// <summary>Python with Django, Gunicorn, WhiteNoise and psycopg2. pip finds further wheels in /wheels.</summary>
-    public static Task<TestImage> BuildImageAsync(Scratch scratch, params byte[][] layers) =>
-        new DebianImage(
-            "python3", "python3-pip", "python3-django", "python3-gunicorn", "python3-whitenoise", "python3-psycopg2",
-            "libjs-jquery")
+    /// <summary>Python, pip and libpq, as in the official image. pip finds Django and the rest in /wheels.</summary>
+    public static Task<TestImage> BuildImageAsync(Scratch scratch, params byte[][] layers)
+    {
+        string[] others = ["asgiref", "pytz", "sqlparse", "gunicorn", "whitenoise", "psycopg2"];
+        var wheels = others.Select(name => PythonPackages.OfDebian(name))
+            .Append(PythonPackages.OfDebian("django", "asgiref", "pytz", "sqlparse"));
+        var image = new DebianImage("python3", "python3-pip", "python3-venv", "libpq5", "libzstd1", "tzdata")
         {
-            Variables = ["PIP_NO_INDEX=1", "PIP_FIND_LINKS=/wheels", "PIP_NO_BUILD_ISOLATION=0"],
-        }.BuildAsync(scratch, layers);
+            Variables = ["PIP_NO_INDEX=1", "PIP_FIND_LINKS=/wheels", "PIP_NO_BUILD_ISOLATION=0", "PIP_COMPILE=0"],
+        };
+        return image.BuildAsync(scratch, [TestImage.Layer([.. wheels.Select(wheel => wheel.ToEntry())]), .. layers]);
+    }
 
     /// <summary>
     /// Creates the directory and the project in it. Its settings are <c>shop/settings.py</c>, with the edits that
@@ -33,7 +37,7 @@ internal static class DjangoProject
         var generated = await BinaryProcess.RunAsync(
             "/usr/bin/python3", directory, null, ["-m", "django", "startproject", "shop", "."]);
         Assert.True(generated.ExitCode == 0, $"{generated}");
-        File.WriteAllText(Path.Combine(directory, "requirements.txt"), "django\npsycopg2\n");
+        File.WriteAllText(Path.Combine(directory, "requirements.txt"), "django\ngunicorn\npsycopg2\n");
         File.AppendAllText(Path.Combine(directory, "shop/settings.py"), """
             DEBUG = False
             ALLOWED_HOSTS = ['.test', '.localhost']

@@ -1,5 +1,6 @@
 using System.Formats.Tar;
-using System.IO.Compression;
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
@@ -128,25 +129,56 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    private static TarEntry Wheel(string version)
+    [SlowFact(budgetSeconds: 600)]
+    public async Task A_uv_project_gets_the_locked_wheel_of_its_private_index_and_no_other()
     {
-        var bytes = new MemoryStream();
-        using (var zip = new ZipArchive(bytes, ZipArchiveMode.Create, leaveOpen: true))
+        var uv = (await _app.ShellAsync("command -v uv || true")).Trim();
+        Assert.SkipWhen(uv == "", "uv is not installed");
+        var tool = PythonPackages.Of("uv", "1", [("uv-1.data/scripts/uv", File.ReadAllBytes(uv))]);
+        var image = await DjangoProject.BuildImageAsync(_app.Scratch, TestImage.Layer(tool.ToEntry()));
+        _app.Registry.Add(DjangoProject.ImageName, image);
+        await _app.StartAsync();
+        await DjangoProject.GenerateAsync(_app.Directory);
+        DjangoProject.SetPage(_app.Directory, "__import__('billing').ORIGIN");
+        string[] others = ["django", "asgiref", "pytz", "sqlparse"];
+        foreach (var name in others) Publish("public", PythonPackages.OfDebian(name));
+        Publish("public", PythonPackages.OfModule("billing", "1.0", "ORIGIN = 'public'"));
+        Publish("private", PythonPackages.OfModule("billing", "1.0", "ORIGIN = 'private'"));
+        var project = $$"""
+            [project]
+            name = 'shop'
+            version = '1'
+            dependencies = ['billing', 'django', 'asgiref', 'pytz', 'sqlparse']
+            [tool.uv]
+            sources = {billing = {index = 'private'} }
+            index = [
+              {name = 'private', url = 'http://{{_app.RegistryAddress}}/v2/private/simple', explicit = true},
+              {name = 'public', url = 'http://{{_app.RegistryAddress}}/v2/public/simple', default = true},
+            ]
+            """;
+        _app.Write("pyproject.toml", project);
+        await _app.ShellAsync("cd shop; rm requirements.txt; uv lock --no-cache --python /usr/bin/python3");
+        Assert.Contains("Detected Django with uv", await _app.DeployAsync());
+        Assert.Equal("private", await _app.FetchAsync("/"));
+        Assert.Contains("body {", await _app.FetchAsync(DjangoProject.AdminStyle));
+
+        _app.Write("pyproject.toml", project.Replace(", 'pytz'", ""));
+        Assert.Contains("needs to be updated", await _app.RunAsync(1, "deploy", "shop"));
+        _app.Write("pyproject.toml", project);
+        _app.Write("Appfile.yaml", "build: {cache: 0}");
+        Publish("private", PythonPackages.OfModule("billing", "1.0", "ORIGIN = 'changed'"));
+        Assert.Contains("Hash mismatch", await _app.RunAsync(1, "deploy", "shop"));
+
+        void Publish(string index, PythonWheel wheel)
         {
-            void Add(string name, string text)
-            {
-                using var writer = new StreamWriter(zip.CreateEntry(name).Open());
-                writer.Write(text);
-            }
-
-            Add("pick.py", $"VERSION = '{version}'");
-            Add($"pick-{version}.dist-info/METADATA", $"Metadata-Version: 2.1\nName: pick\nVersion: {version}\n");
-            Add($"pick-{version}.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n");
-            Add($"pick-{version}.dist-info/RECORD", "");
+            var file = $"{index}/files/{wheel.FileName}";
+            var hash = Convert.ToHexStringLower(SHA256.HashData(wheel.Content));
+            var page = $"<a href=\"/v2/{file}#sha256={hash}\">{wheel.FileName}</a>";
+            _app.Registry.Add(file, wheel.Content);
+            _app.Registry.Add($"{index}/simple/{wheel.FileName.Split('-')[0]}/", Encoding.UTF8.GetBytes(page));
         }
-
-        var entry = TestImage.Text($"wheels/pick-{version}-py3-none-any.whl", "");
-        entry.DataStream = new MemoryStream(bytes.ToArray());
-        return entry;
     }
+
+    private static TarEntry Wheel(string version) =>
+        PythonPackages.OfModule("pick", version, $"VERSION = '{version}'").ToEntry();
 }

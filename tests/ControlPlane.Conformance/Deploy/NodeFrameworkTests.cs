@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Conformance.Deploy;
@@ -22,7 +23,7 @@ public sealed class NodeFrameworkTests(ITestOutputHelper output) : IAsyncDisposa
     public async Task Express_runs_the_locked_versions_and_a_cached_build_equals_a_fresh_one(
         string lockFile, string writeLock)
     {
-        var npm = await StartAsync("node:lts-slim");
+        var npm = await StartAsync("node:lts");
         await npm.PublishInstalledAsync(
             "express", "cookie-parser", "debug", "morgan", "pnpm", "yarn", "@yarnpkg/cli-dist");
         await _app.ShellAsync("node $MODULES/express-generator/bin/express-cli.js --no-view shop");
@@ -67,16 +68,38 @@ public sealed class NodeFrameworkTests(ITestOutputHelper output) : IAsyncDisposa
     [SlowFact(budgetSeconds: 600)]
     public async Task The_output_of_a_build_script_is_served_without_its_sources()
     {
-        var npm = await StartAsync("node:20-slim");
+        var npm = await StartAsync("node:20");
         await npm.PublishInstalledAsync("sirv-cli");
         _app.Write(".nvmrc", "v20\n");
         _app.Write("index.html", "page");
         _app.Write("package.json",
             """{"scripts": {"build": "mkdir dist; sed s/page/built/ index.html >dist/index.html"}}""");
-        Assert.Contains("on node:20-slim", await _app.DeployAsync());
+        Assert.Contains("on node:20", await _app.DeployAsync());
         Assert.Equal("built", await _app.FetchAsync("/"));
         Assert.Equal("built", await _app.FetchAsync("/orders/7"));
         Assert.Equal("404", await _app.FetchAsync("/package.json"));
+    }
+
+    [Theory(Explicit = true)]
+    [InlineData("vite", "/assets/[^\"]+js")]
+    [InlineData("cra", "/static/js/main[^\"]+js")]
+    [InlineData("astro", "/_astro/[^\"]+css")]
+    public async Task A_generated_site_serves_its_built_files(string name, string asset)
+    {
+        var sites = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_SITES");
+        Assert.SkipWhen(sites is null, "the projects are not generated; run .ci/long apps");
+        var npm = await StartAsync("node:lts");
+        await npm.PublishInstalledAsync("sirv-cli");
+        await _app.ShellAsync($"cp -r \"$CONTROLPLANE_TEST_SITES/{name}\" shop");
+        npm.PublishLocked(_app.Scratch["shop/package-lock.json"], Path.Combine(sites, "cache"));
+        _app.Write("public/backup.env", "TOKEN=1");
+
+        Assert.Contains("web: sirv", await _app.DeployAsync());
+        var page = await _app.FetchAsync("/");
+        Assert.Matches(asset, page);
+        Assert.Contains("{", await _app.FetchAsync(Regex.Match(page, asset).Value));
+        Assert.Equal("404", await _app.FetchAsync("/package.json"));
+        Assert.Equal("404", await _app.FetchAsync("/backup.env"));
     }
 
     private async Task<NpmRegistry> StartAsync(string imageName)

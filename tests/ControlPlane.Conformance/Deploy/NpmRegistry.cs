@@ -33,6 +33,24 @@ internal sealed class NpmRegistry(AppCluster app)
     public void Publish(string manifest, string code) => Add(JsonNode.Parse(manifest)!, TestImage.Gzip(
         TestImage.Layer(TestImage.Text("package/package.json", manifest), TestImage.Text("package/index.js", code))));
 
+    /// <summary>Publishes the archives of a lock file from npm's cache, and makes the file refer to them.</summary>
+    public void PublishLocked(string lockFile, string cache)
+    {
+        var document = JsonNode.Parse(File.ReadAllText(lockFile))!;
+        foreach (var (_, package) in document.Object("packages")!)
+        {
+            if (package.Text("integrity").Split('-') is not [var algorithm, var digest]) continue;
+            var hex = Convert.ToHexStringLower(Convert.FromBase64String(digest));
+            package!["resolved"] = $"{Url}{hex}.tgz";
+
+            // The packages for other platforms are not cached.
+            var archive = Path.Combine(cache, "_cacache/content-v2", algorithm, hex[..2], hex[2..4], hex[4..]);
+            if (File.Exists(archive)) app.Registry.Add($"npm/{hex}.tgz", File.ReadAllBytes(archive));
+        }
+
+        File.WriteAllText(lockFile, document.ToJsonString());
+    }
+
     private async Task PublishTreeAsync(string directory)
     {
         if (!_published.Add(directory)) return;

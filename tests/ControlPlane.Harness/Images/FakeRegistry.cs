@@ -20,6 +20,9 @@ internal sealed class FakeRegistry : HttpMessageHandler
     /// <summary>Whether to require <c>Bearer good</c>, which <c>/token</c> issues to <c>user:secret</c>.</summary>
     public bool RequiresToken { get; set; }
 
+    /// <summary>Whether every request gets 429.</summary>
+    public bool IsLimiting { get; set; }
+
     /// <summary>The number of bytes after which each response is cut off.</summary>
     public int? BreaksAfter { get; set; }
 
@@ -64,6 +67,8 @@ internal sealed class FakeRegistry : HttpMessageHandler
                 context.Response.ContentType = "application/vnd.oci.image.manifest.v1+json";
             }
 
+            // The pages of a Python package index.
+            if (context.Request.Path.Value.Contains("/simple/")) context.Response.ContentType = "text/html";
             await response.Content.CopyToAsync(context.Response.Body);
         });
         await app.StartAsync();
@@ -80,6 +85,7 @@ internal sealed class FakeRegistry : HttpMessageHandler
 
     private HttpResponseMessage Respond(HttpRequestMessage request, string path)
     {
+        if (IsLimiting) return new(HttpStatusCode.TooManyRequests);
         if (Redirects.TryGetValue(path, out var url)) return new(HttpStatusCode.Found) { Headers = { Location = url } };
         if (path == "/token")
         {

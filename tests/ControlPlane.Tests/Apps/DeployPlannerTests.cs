@@ -22,14 +22,17 @@ public sealed class DeployPlannerTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     [Theory]
-    [InlineData($"{Django}|{Express}|runtime.txt=python-3.12.4", "python:3.12.4-slim", "collectstatic", "gunicorn")]
-    [InlineData($"{Django}|pyproject.toml|uv.lock", "python:3-slim", "uv export", "gunicorn")]
-    [InlineData("pyproject.toml|package.json|Procfile=web: python3 a.py", "python:3-slim", "pip_install .", "a.py")]
+    [InlineData($"{Django}|{Express}|runtime.txt=python-3.12.4", "python:3.12.4", "collectstatic", "gunicorn")]
+    [InlineData($"{Django}|pyproject.toml|uv.lock", "python:3", "uv sync", "gunicorn")]
+    [InlineData("pyproject.toml|package.json|Procfile=web: python3 a.py", "python:3", "pip_install .", "a.py")]
     [InlineData("Gemfile=ruby '3.3.1'|bin/rails|config/application.rb|Dockerfile", "ruby:3.3.1", "assets", "rails")]
     [InlineData("Gemfile|package.json|Procfile=web: bundle exec puma", "ruby:latest", "bundle install", "puma")]
-    [InlineData($"{Express}|pnpm-lock.yaml=lockfileVersion: '6.0'|.nvmrc=22", "node:22-slim", "pnpm@8", "pnpm start")]
+    [InlineData($"{Express}|pnpm-lock.yaml=lockfileVersion: '6.0'|.nvmrc=22", "node:22", "pnpm@8", "pnpm start")]
     [InlineData("""package.json={"packageManager": "yarn@4.1.0+sha1.0"}|server.js""",
-        "node:lts-slim", "@yarnpkg/cli-dist@4.1.0", "node")]
+        "node:lts", "@yarnpkg/cli-dist@4.1.0", "node")]
+    [InlineData($"{Express}|.nvmrc=20 # comment", "node:20", "npm install", "npm start")]
+    [InlineData("""global.json={"sdk": {"version": "6.0.100", "rollForward": "latestMajor"}}|A.csproj=""" + WebSdk,
+        "mcr.microsoft.com/dotnet/sdk:8.0", "publish", "A.dll")]
     [InlineData("go.mod|cmd/api/a.go=package main|cmd/tool/a.go=package main", "golang:1", "go build", "bin/api")]
     [InlineData($"a b/A.csproj={WebSdk}|b/B.csproj", "mcr.microsoft.com/dotnet/sdk:8.0", "'./a b/A.csproj'", "A.dll")]
     [InlineData("public/index.html|Procfile=release: true", "busybox", "", "-h /app/public/")]
@@ -54,8 +57,63 @@ public sealed class DeployPlannerTests : IDisposable
     [InlineData(2, "==3.11.*", "3.11")]
     [InlineData(2, "~> 3.2.0", "3.2")]
     [InlineData(2, "ruby-3.1.2", "3.1.2")]
-    public void A_range_gives_its_newest_series(int seriesLength, string range, string? tag) =>
-        Assert.Equal(new(tag, "file"), RuntimeVersion.Of(seriesLength, ("other", "pypy3.9"), ("file", range)));
+    [InlineData(2, "2.7.8-p225", "2.7.8")]
+    [InlineData(2, "ruby-3.1.4@shop", "3.1.4")]
+    [InlineData(2, "3.11.4/envs/shop", "3.11.4")]
+    public void A_range_gives_its_newest_series(int seriesLength, string range, string? tag)
+    {
+        var version = RuntimeVersion.Of(seriesLength, ("other", "pypy3.9"), ("file", range));
+        Assert.Equal((tag, "file"), (version.Tag, version.File));
+    }
+
+    [Theory]
+    [InlineData("react-scripts start", "react", "sirv")]
+    [InlineData("npm run dev", "vite", "sirv")]
+    [InlineData("astro dev", "astro", "--port $PORT --etag")]
+    [InlineData("astro dev", "@astrojs/node", "entry.mjs")]
+    [InlineData("next", "next", "next start")]
+    [InlineData("next start", "next", "npm start")]
+    [InlineData("vite build && node server.js", "vite", "npm start")]
+    public void Only_a_new_app_gets_its_build_in_place_of_a_development_server(string start, string uses, string web)
+    {
+        var files = $$"""
+            package.json={"scripts": {"start": "{{start}}", "dev": "vite --host", "build": "x"},
+                          "dependencies": {"{{uses}}": "1"} }
+            """;
+        Assert.Contains(web, Plan(files).Processes[Procfile.Web]);
+        var old = Plan(files, Plan(files, FlagsOfV03("node:lts-slim")).Flags);
+        Assert.Equal(("node:lts-slim", "npm start"), (FromOf(old), old.Processes[Procfile.Web]));
+    }
+
+    [Theory]
+    [InlineData($"{Express}|.nvmrc=iojs", ".nvmrc asks for \"iojs\"")]
+    [InlineData("""package.json={"scripts": {"start": "vite"}}""", "runs a development server")]
+    public void What_stops_a_new_app_is_a_warning_for_an_old_one(string files, string message)
+    {
+        Assert.Contains(message, Assert.Throws<InputException>(() => Plan(files)).Message);
+        Assert.Contains(message, Plan(files, FlagsOfV03("node:lts-slim")).Warnings[0]);
+    }
+
+    [Theory]
+    [InlineData("""package.json={"workspaces": ["apps/*", "libs/**"]}""", "shared")]
+    [InlineData("""package.json={"workspaces": {"packages": ["./apps/api"]}}|yarn.lock""", "yarn.lock")]
+    [InlineData("pnpm-workspace.yaml=packages:\r\n  # all\r\n  - 'apps/*'\r\n  - libs/*/*\r\n", "shared")]
+    [InlineData("""package.json={"workspaces": ["apps/*", "!apps/api"]}|yarn.lock""", null)]
+    [InlineData("package.json={}|yarn.lock", null)]
+    public void A_workspace_member_lacks_its_siblings_and_the_lock_file(string root, string? missing)
+    {
+        Write(root);
+        Write("""apps/api/package.json={"dependencies": {"shared": "*"}}|libs/a/b/package.json={"name": "shared"}""");
+        var workspace = Workspace.Around(_scratch["apps/api"], AppStack.Node);
+        Assert.Equal(missing, workspace?.Sibling ?? workspace?.LockFile);
+    }
+
+    [Fact]
+    public void An_env_file_may_have_the_quoting_and_comments_of_a_shell()
+    {
+        Write(".env=A='it'\\''s'\n\nB='a'\"'\"'\nb' # c\nC=y\t# note");
+        Assert.Equal(["it's", "a'\nb", "y"], EnvFile.Read(_scratch[".env"]).Select(variable => variable.Value));
+    }
 
     [Fact]
     public void Ignored_project_files_are_named()
@@ -90,7 +148,7 @@ public sealed class DeployPlannerTests : IDisposable
         var detected = Plan("Procfile=web: busybox httpd").Flags;
         var given = Plan("Procfile=web: busybox httpd", from: "busybox").Flags;
         Assert.Equal("busybox", FromOf(Plan("Procfile=web: ./start", detected)));
-        Assert.Equal("node:lts-slim", FromOf(Plan(Express, detected)));
+        Assert.Equal("node:lts", FromOf(Plan(Express, detected)));
         Assert.Equal("node:lts-slim", FromOf(Plan(Express, FlagsOfV03("busybox"))));
         Assert.Equal("busybox", FromOf(Plan(Express, given)));
     }
@@ -201,7 +259,10 @@ public sealed class DeployPlannerTests : IDisposable
         var directory = _scratch.DirectoryPath;
         var processes = Procfile.Read(_scratch["Procfile"]);
         var settings = Appfile.Read(directory, processes.Keys);
-        var project = new Project(directory, AppFiles.List(directory, Stop));
+        var project = new Project(directory, AppFiles.List(directory, Stop))
+        {
+            HasDefaultsOfV04 = DeployFlags.HasDefaultsOfV04(stored ?? []),
+        };
         var request = new DeployRequest(directory) { From = from };
         return new DeployPlanner(request, project, processes, settings) { Stored = stored ?? [] }.Plan();
     }
