@@ -1,5 +1,3 @@
-using ControlPlane.Harness;
-
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>Inside and outside addresses, their changes, and a user on a laptop outside.</summary>

@@ -1,4 +1,3 @@
-using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Machines;

@@ -1,5 +1,3 @@
-using ControlPlane.Harness;
-
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>Two nodes with a public and a private link, and a third host on both that is not in the cluster.</summary>
