@@ -55,7 +55,7 @@ internal sealed class ReplicaManager(Plan plan, World world)
         var wanted = spec.Replicas ?? 1;
         var missing = wanted - active.Count + CountToReplace(spec, active, wanted);
         var surplus = FindAbandoned(spec, active);
-        if (surplus.Count == 0 && missing < 0) surplus = [.. active.Order(new PodRank(active, world)).Take(-missing)];
+        if (surplus.Count == 0 && missing < 0) surplus = [.. OrderForDeletion(spec, active).Take(-missing)];
         if (surplus.Count > 0)
         {
             foreach (var pod in surplus) plan.DeleteIndependently(pod);
@@ -98,6 +98,18 @@ internal sealed class ReplicaManager(Plan plan, World world)
         from pod in active
         where ReplicaMove.ConditionOf(pod) is not null && PostponedEviction.TimeLeft(pod, world.Now) is not null
         select pod.Metadata.Uid;
+
+    // The replacement of a failed move goes first. It can be ready between two crashes, and would then outrank the
+    // healthy pod, which shares its node.
+    private IEnumerable<Pod> OrderForDeletion(ReplicaSetSpec spec, List<Pod> active)
+    {
+        var staying = active.Where(pod => pod.IsReady && ReplicaMove.ConditionOf(pod) is not null)
+            .Select(pod => pod.Metadata.Uid).Except(MovingOf(active)).ToHashSet();
+        return active.OrderByDescending(IsFailedReplacement).ThenBy(pod => pod, new PodRank(active, world));
+
+        bool IsFailedReplacement(Pod pod) => ReplicaMove.ReplacedBy(pod) is { } uid && staying.Contains(uid)
+            && !Readiness.IsAvailable(pod, spec.MinReadySeconds, world.Now, plan);
+    }
 
     // A replacement may not preempt, so one that is pending after its move has ended must not stay as a replica.
     private List<Pod> FindAbandoned(ReplicaSetSpec spec, List<Pod> active)

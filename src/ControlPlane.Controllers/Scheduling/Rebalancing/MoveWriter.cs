@@ -38,6 +38,11 @@ internal sealed class MoveWriter(ControllerContext context)
         if (isPinned || ReplicaMove.IsOptedOut(deployment.Metadata)) return MoveOutcome.Blocked;
         if (!IsAtRest(deployment)) return MoveOutcome.Postponed;
         if (Singletons.MustNotRunTwice(pod, deployment)) return Report("its Deployment may not surge; delete the pod");
+        if (set.Spec.MinReadySeconds >= PostponedEviction.Timeout.TotalSeconds)
+        {
+            return Report("its minReadySeconds is five minutes or more; lower it, or delete the pod");
+        }
+
         if ((move.Obstacle ?? await RejectionOfAsync(set, cancellationToken)) is { } obstacle) return Report(obstacle);
 
         var message = $"Moving from {pod.Spec.NodeName} to {move.Target}, which has fewer replicas";

@@ -93,7 +93,14 @@ internal sealed class Rebalancer(ControllerContext context)
     private Move? Plan(MovePlanner planner, Workload workload, List<ScheduledPod> replicas, TimeSpan now)
     {
         var pods = replicas.ConvertAll(pod => pod.Pod.As<Pod>());
-        if (!pods.TrueForAll(pod => pod is { IsBound: true, IsReady: true } && !HasFailedLately(pod))) return null;
+        if (pods.Exists(HasFailedLately))
+        {
+            // Otherwise the failed move would also count as one in vain, and wait twice.
+            workload.HasMoved = false;
+            return null;
+        }
+
+        if (!pods.TrueForAll(pod => pod is { IsBound: true, IsReady: true })) return null;
         var crowding = MovePlanner.CrowdingOf(replicas);
         // A webhook or another scheduler can place the replacement elsewhere than planned, and would do so each time.
         var wasInVain = workload.HasMoved && crowding == workload.Crowding;

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Nodes;
@@ -85,13 +86,15 @@ public sealed class RebalancingTests : IDisposable
         Assert.Equal(("n0 n0", 2), (Spread, _seen.Count));
     }
 
-    [Fact]
-    public async Task A_replacement_that_never_becomes_ready_is_removed_and_tried_again_after_an_hour()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_replacement_that_never_becomes_ready_is_removed_and_tried_again_after_an_hour(bool hasElection)
     {
         await StartAsync();
         _becomeReady = false;
         await RunAsync(seconds: 200);
-        _cluster.ChangeLeader();
+        if (hasElection) _cluster.ChangeLeader();
         await RunAsync(seconds: 600);
         await UntilReportedAsync("not available within five minutes");
         Assert.Equal(("n0 n0", 3), (Spread, _seen.Count));
@@ -100,6 +103,31 @@ public sealed class RebalancingTests : IDisposable
         _cluster.Time.Advance(TimeSpan.FromHours(1));
         await RunAsync(seconds: 60);
         Assert.Equal("n0 n1", Spread);
+    }
+
+    [Fact]
+    public async Task A_replacement_that_is_ready_but_not_available_at_the_timeout_costs_no_healthy_pod()
+    {
+        await StartAsync();
+        Patch(Web, "'spec':{'minReadySeconds':100}");
+        _becomeReady = false;
+        await RunAsync(seconds: 400);
+        var replacement = Assert.Single(Replicas, pod => !pod.IsReady);
+        var now = Timestamps.Format(_cluster.Time.GetUtcNow());
+        Patch(SteppedCluster.KeyOf(replacement), "'status':{'phase':'Running','conditions':"
+            + "[{'type':'Ready','status':'True','lastTransitionTime':'" + now + "'}]}");
+        await RunAsync(seconds: 80);
+        Assert.Equal(("n0 n0", 3), (Spread, _seen.Count));
+    }
+
+    [Fact]
+    public async Task No_move_starts_whose_replacement_cannot_be_available_in_time()
+    {
+        await StartAsync();
+        Patch(Web, "'spec':{'minReadySeconds':300}");
+        await RunAsync(seconds: 350);
+        Assert.Equal(("n0 n0", 2), (Spread, _seen.Count));
+        await UntilReportedAsync("minReadySeconds");
     }
 
     [Fact]
