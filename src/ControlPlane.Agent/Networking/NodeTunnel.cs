@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.NetworkInformation;
+using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Kinds.Nodes;
@@ -214,7 +215,7 @@ internal sealed class NodeTunnel(IPAddress nodeAddress, WireGuardLink? wireGuard
         // The node's address may have changed since an earlier agent created the link.
         var link = NetworkSyscalls.FindLink(Link);
         if (isFirst) socket.SetLinkAddress(link, MacAddressOf(nodeAddress));
-        socket.SetVxlanSource(link, OnLink(nodeAddress) ?? IPAddress.Any);
+        socket.SetVxlanSource(link, CanPinSource() ? nodeAddress : IPAddress.Any);
         socket.SetUp(link);
         foreach (var (range, address) in _peers)
         {
@@ -223,6 +224,32 @@ internal sealed class NodeTunnel(IPAddress nodeAddress, WireGuardLink? wireGuard
         }
 
         socket.Send();
+    }
+
+    // Providers and rp_filter drop a packet that leaves one link with another's address. So if a peer is behind another
+    // link, the route chooses the source, and that peer learns it as an alias.
+    private bool CanPinSource()
+    {
+        if (OnLink(nodeAddress) is null) return false;
+        if (HostAddresses.LinkOf(nodeAddress) is not { Name: not "lo" } own) return true;
+        var routed = _peers.Values.Where(peer => !own.Subnet.Contains(peer));
+        var sources = routed.Select(SourceToward).OfType<IPAddress>().Distinct();
+        return sources.All(source => HostAddresses.LinkOf(source)?.Name == own.Name);
+    }
+
+    /// <summary>Returns the source address of the route to a host, or null without a route. Sends nothing.</summary>
+    private static IPAddress? SourceToward(IPAddress host)
+    {
+        try
+        {
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+            socket.Connect(host, Port);
+            return ((IPEndPoint)socket.LocalEndPoint!).Address;
+        }
+        catch (SocketException)
+        {
+            return null;
+        }
     }
 
     // The MAC address is derived from the node's IP address, so nodes need not exchange it.

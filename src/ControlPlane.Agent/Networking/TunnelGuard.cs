@@ -14,10 +14,13 @@ internal sealed record TunnelGuard(
 {
     public const string Chain = "tunnel-guard", DroppedSet = "tunnel-dropped", ProvenSet = "tunnel-proven";
 
+    public const int ChallengeBytes = 8;
+
     private const string SenderSet = "tunnel-nodes";
 
     // Offsets from the UDP header, which is followed by those of VXLAN, Ethernet, IP and ICMP.
     private const int NetworkIdAt = 12, EtherTypeAt = 28, InnerSourceAt = 42, PingPayloadAt = 58;
+    private const int InnerLengthAt = 32, InnerProtocolAt = 39, InnerDestinationAt = 46, IcmpTypeAt = 50;
 
     private const int RecordedMax = 256;
 
@@ -43,6 +46,7 @@ internal sealed record TunnelGuard(
         }
 
         AddSenderCheck(batch);
+        AddChallengeException(batch, own);
         AddRollbackException(batch, clusterPods);
         batch.AddRule(Chain, rule => rule.Drop());
 
@@ -117,6 +121,34 @@ internal sealed record TunnelGuard(
         {
             rule.RequirePayload(PingPayloadAt, Challenge);
             rule.RecordSource(ProvenSet);
+        });
+    }
+
+    // Two nodes that both need an alias would drop each other's challenges. So any sender may ping this node's tunnel
+    // address from another node's. The reply goes to that node, and neither packet reaches a pod.
+    private void AddChallengeException(NftablesBatch batch, IPNetwork own)
+    {
+        const string challenges = "tunnel-challenges";
+        const byte ipv4WithoutOptions = 0x45, icmp = 1, echoRequest = 8, headerBytes = 28;
+        batch.AddChain(challenges);
+        foreach (var known in Ranges)
+        {
+            batch.AddRule(challenges, rule =>
+            {
+                rule.RequirePayload(InnerSourceAt, known.BaseAddress.GetAddressBytes());
+                rule.Accept();
+            });
+        }
+
+        batch.AddRule(Chain, rule =>
+        {
+            RequireOwnAddress(rule);
+            rule.RequirePayload(EtherTypeAt, [8, 0, ipv4WithoutOptions]);
+            rule.RequirePayload(InnerLengthAt, [0, headerBytes + ChallengeBytes]);
+            rule.RequirePayload(InnerProtocolAt, [icmp]);
+            rule.RequirePayload(InnerDestinationAt, own.BaseAddress.GetAddressBytes());
+            rule.RequirePayload(IcmpTypeAt, [echoRequest]);
+            rule.Jump(challenges);
         });
     }
 

@@ -6,17 +6,19 @@ using ControlPlane.Platform;
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>
-/// Decides who may send to the tunnel. An agent of release 0.4 does not pin its source address, and NAT changes it, so
+/// Decides who may send to the tunnel. An agent does not always pin its source address, and NAT changes it, so
 /// a node can have an alias: the address from which it returns a ping's random payload (ADR 205). Thread-safe.
 /// </summary>
 internal sealed class TunnelSenders(IPAddress nodeAddress, NftablesRules rules, NetworkCache cache, TimeProvider time)
 {
-    private const int ReportedMax = 16, ChallengeBytes = 8, ParallelPingsMax = 32;
+    private const int ReportedMax = 16, ParallelPingsMax = 32;
 
     private static readonly TimeSpan ReportPeriod = TimeSpan.FromMinutes(10);
 
     // Bounds the pings and table updates that a stranger can cause.
     private static readonly TimeSpan SearchInterval = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan ProofInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<IPAddress, IPAddress> _aliases = cache.TunnelAliases;
@@ -94,7 +96,7 @@ internal sealed class TunnelSenders(IPAddress nodeAddress, NftablesRules rules, 
 
     private async Task ChallengeAsync(IPNetwork range, IPAddress node, CancellationToken cancellationToken)
     {
-        var challenge = RandomNumberGenerator.GetBytes(ChallengeBytes);
+        var challenge = RandomNumberGenerator.GetBytes(TunnelGuard.ChallengeBytes);
         lock (_lock)
         {
             // Replacing the table empties the set of proven senders.
@@ -102,13 +104,21 @@ internal sealed class TunnelSenders(IPAddress nodeAddress, NftablesRules rules, 
             Apply(isAdopted: false);
         }
 
-        await TunnelProbe.PingAsync(range.BaseAddress, challenge, cancellationToken);
+        // The guard drops the reply. Do not wait for the timeout, since any update of the table erases the proof.
+        var ping = TunnelProbe.PingAsync(range.BaseAddress, challenge, cancellationToken);
+        while (!TryLearnAlias(node) && !ping.IsCompleted) await Task.Delay(ProofInterval, time, cancellationToken);
+    }
+
+    private bool TryLearnAlias(IPAddress node)
+    {
         lock (_lock)
         {
-            if (rules.ReadGuardSet(TunnelGuard.ProvenSet) is not [var alias] || !_peers.ContainsValue(node)) return;
+            var proven = rules.ReadGuardSet(TunnelGuard.ProvenSet);
+            if (proven is not [var alias] || !_peers.ContainsValue(node)) return false;
             _aliases[node] = alias;
             cache.TunnelAliases = _aliases;
             Apply(isAdopted: false);
+            return true;
         }
     }
 
