@@ -55,7 +55,9 @@ internal static partial class FileContent
         // A page or script may quote a key as an example, and a site would break without it.
         if (PrivateKey().IsMatch(text) && !PageName().IsMatch(name)) return true;
         if (ExampleName().IsMatch(name)) return false;
-        return EnvName().IsMatch(name) || (SecretVariable().IsMatch(text) && !NonAssignment().IsMatch(text));
+        if (EnvName().IsMatch(name)) return true;
+        if (JsonConfig().IsMatch(text)) return JsonSecret().IsMatch(text) || UrlWithPassword().IsMatch(text);
+        return !NonAssignment().IsMatch(text) && (SecretVariable().IsMatch(text) || UrlWithPassword().IsMatch(text));
     }
 
     private static bool IsKubeconfig(string text) => KubeconfigKind().IsMatch(text) && KubeconfigLogin().IsMatch(text);
@@ -105,10 +107,10 @@ internal static partial class FileContent
         """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Singleline)]
     private static partial Regex OwnHeader();
 
-    // A backup key, a join token, and a line of encryption.keys.
+    // A backup key, a join token, a line of encryption.keys, and the output of `app password on`.
     [GeneratedRegex("""
         ^[\ \t]*(AGE-SECRET-KEY-1[0-9A-Z]{58} | [0-9a-f]{64}\.(server\.)?[0-9]{10,}\.[\w.-]{30,}
-          | [A-Za-z0-9+/]{43}=\ \#\ [0-9a-f]{8,})[\ \t]*$
+          | [A-Za-z0-9+/]{43}=\ \#\ [0-9a-f]{8,} | Password:\ [0-9a-f]{24})[\ \t]*$
         """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Multiline)]
     private static partial Regex OwnKeyLine();
 
@@ -138,6 +140,17 @@ internal static partial class FileContent
 
     [GeneratedRegex(@"^(export )?(?=\w+=\S)\w*(SECRET|PASSWORD|TOKEN|_KEY|DATABASE_URL)", RegexOptions.Multiline)]
     private static partial Regex SecretVariable();
+
+    [GeneratedRegex("""[="][a-z][\w+]*://[^\s:/@"]*:[^\s/@"]+@""")]
+    private static partial Regex UrlWithPassword();
+
+    // The layout of `app config get -o json`.
+    [GeneratedRegex("""\A\{\n(?>  "[\w.-]+": ".*\n)+\}\s*\z""")]
+    private static partial Regex JsonConfig();
+
+    // A site needs its public API keys, and its translations of "password".
+    [GeneratedRegex("""(SECRET|PASSWORD|(PRIVATE|MASTER)_KEY)\w*": "((?=[^\s"\\]*[0-9])[^\s"]{8,}"|-----)""")]
+    private static partial Regex JsonSecret();
 
     [GeneratedRegex(@"^(?![ \t]*(#|$)|(export )?\w+=)", RegexOptions.Multiline)]
     private static partial Regex NonAssignment();

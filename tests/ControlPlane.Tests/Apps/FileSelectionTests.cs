@@ -38,12 +38,16 @@ public sealed class FileSelectionTests : IDisposable
     [InlineData("a/.env.production", "A=1")]
     [InlineData("a/settings", "# ours\nAPI_TOKEN=1\nB=2\n")]
     [InlineData("a/old", "--\n-- PostgreSQL database dump\n--\n")]
+    [InlineData("a/settings", "A=1\nREDIS_URL=rediss://:pass@cache.test\n")]
+    [InlineData("a/settings", "{\n  \"A\": \"1\",\n  \"SECRET_KEY\": \"f00dfeed\"\n}\n")]
+    [InlineData("a/settings", "{\n  \"DATABASE_URL\": \"postgres://ann:pass@db.test/shop\"\n}\n")]
     [InlineData("a/old", "PGDMP of another database")]
     [InlineData("a/data", "SQLite format 3\0")]
     public async Task A_sensitive_file_stays_out_of_a_site_and_draws_a_warning_elsewhere(string path, string content)
     {
         Write("index.html", $"<pre>\n{Key}</pre>");
         Write(".env.example", "API_TOKEN=1");
+        Write("public.json", "{\n  \"MAPS_KEY\": \"f00dfeed\",\n  \"PASSWORD\": \"Contrase\\u00f1a\"\n}\n");
         Write(path, content);
         var site = await SelectAsync();
         Assert.DoesNotContain(path, site.Paths);
@@ -78,6 +82,13 @@ public sealed class FileSelectionTests : IDisposable
         Write("secrets/a", "1");
         Write("secrets/b", "2");
         Assert.Equal([".gitignore", "Appfile.yaml", "secrets", "secrets/a"], (await SelectAsync()).Paths);
+    }
+
+    [Fact]
+    public async Task The_generated_password_of_an_app_stays_out()
+    {
+        Write("login", $"shop asks for a password. Login: shop\nPassword: {new string('a', 24)}\n");
+        Assert.Empty((await SelectAsync()).Paths);
     }
 
     [Fact]
