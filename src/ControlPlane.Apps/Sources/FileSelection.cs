@@ -25,20 +25,20 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         var dataDirectories = new List<string>();
         var files = new FileSelection(AppFiles.List(root, stop, dataDirectories), []);
         files.Warn("left out of the image, as they have a cluster's keys", dataDirectories, MoveOut);
+
+        // Whoever writes a .dockerignore has decided which of the project's own files go into the image.
+        var honorsGit = !request.IsCommit && !File.Exists(Path.Combine(root, ".dockerignore"));
+        var isIgnored = honorsGit ? await GitIgnoredFiles.ReadAsync(root, files.Paths, stop) : null;
+        var wanted = files.Paths.Where(isIncluded).SelectMany(path => ParentsOf(path).Append(path)).ToHashSet();
+
+        // These go first, because the user may be unable to read them.
+        if (isIgnored is not null) files.RemoveSecrets(root, isIgnored, wanted);
         var kinds = files.Paths.Where(path => !IsInstalled(path) && !isIncluded(path))
             .ToLookup(path => FileContent.KindOf(new FileInfo(Path.Combine(root, path))));
         files.Remove("as credentials, keys or dumps from controlplane", kinds[FileContentKind.OwnSecret]);
-
-        // Whoever writes a .dockerignore has decided which of the project's own files go into the image.
-        if (!request.IsCommit && !File.Exists(Path.Combine(root, ".dockerignore")))
-        {
-            var isIgnored = await GitIgnoredFiles.ReadAsync(root, files.Paths, stop);
-            var wanted = files.Paths.Where(isIncluded).SelectMany(path => ParentsOf(path).Append(path)).ToHashSet();
-            files.RemoveSecrets(root, isIgnored, wanted);
-        }
-
-        RejectPointers([.. kinds[FileContentKind.LfsPointer].Intersect(files.Paths)]);
-        files.HandleSensitive(root, definition, [.. kinds[FileContentKind.Sensitive].Intersect(files.Paths)]);
+        RejectPointers([.. kinds[FileContentKind.LfsPointer]]);
+        files.HandleSensitive(root, definition, [.. kinds[FileContentKind.Sensitive]]);
+        if (isIgnored is not null) files.WarnOfIgnored(root, isIgnored, wanted);
         files.Warn("links that lead out of the directory have no target in the image",
             files.Paths.Where(path => !Project.IsInDependency(path) && LeadsOutside(root, path)),
             "copy their targets instead");
@@ -84,7 +84,10 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         Warn("left out of the image, as secrets that Git ignores",
             secrets.Where(path => !ParentsOf(path).Any(secrets.Contains)).Order(StringComparer.Ordinal),
             $"use `controlplane app config set`, {OrInclude}");
+    }
 
+    private void WarnOfIgnored(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
+    {
         // Git also lists a directory whose files are all ignored, and none of them may be left.
         var files = Paths.Where(path => !wanted.Contains(path) && !Directory.Exists(Path.Combine(root, path)));
         Warn("Git ignores these, but they go into the image",

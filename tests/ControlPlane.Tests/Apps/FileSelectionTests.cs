@@ -92,6 +92,21 @@ public sealed class FileSelectionTests : IDisposable
     }
 
     [Fact]
+    public async Task An_ignored_secret_need_not_be_readable_and_is_not_said_to_go_in()
+    {
+        Write(".gitignore", ".env\ndata");
+        Write("index.html", "");
+        Write(".env", "A=1");
+        Write("data", "SQLite format 3\0");
+
+        // Unlike a file mode, a lock also stops root.
+        await using var locked = File.Open(_scratch[".env"], FileMode.Open, FileAccess.ReadWrite, FileShare.None);
+        var files = await SelectAsync();
+        Assert.Equal([".gitignore", "index.html"], files.Paths);
+        Assert.All(files.Warnings, warning => Assert.StartsWith("left out", warning));
+    }
+
+    [Fact]
     public async Task A_pointer_of_Git_LFS_is_an_error()
     {
         Write("a.bin", $"version https://git-lfs.github.com/spec/v1\noid sha256:{new string('a', 64)}\nsize 5\n");
