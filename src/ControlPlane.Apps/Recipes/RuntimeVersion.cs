@@ -25,7 +25,8 @@ internal sealed partial record RuntimeVersion(string? Tag, string? File)
         string? problem = null;
         foreach (var (file, text) in sources)
         {
-            if (text is null or "system") continue;
+            // These aliases depend on the developer's host, and must not hide the version in a later source.
+            if (text is null or "system" or "lts" or "latest" or "node" or "stable") continue;
             var range = Decoration().Replace(text, "");
             if (TryResolve(range, seriesLength, out var tag))
             {
@@ -55,7 +56,7 @@ internal sealed partial record RuntimeVersion(string? Tag, string? File)
     {
         tag = null;
         var newest = range.Split("||")[^1].Split(" - ")[^1].Trim();
-        if (newest is "" or "*" or "x" or "lts/*" or "lts" or "latest" or "node" or "stable") return true;
+        if (newest is "" or "*" or "x" or "lts/*") return true;
         if (NodeCodeName().Match(newest) is { Success: true } name)
         {
             tag = name.Groups[1].Value.ToLowerInvariant();

@@ -30,6 +30,7 @@ public sealed class DeployPlannerTests : IDisposable
     [InlineData($"{Express}|pnpm-lock.yaml=lockfileVersion: '6.0'|.nvmrc=22", "node:22", "pnpm@8", "pnpm start")]
     [InlineData("""package.json={"packageManager": "yarn@4.1.0+sha1.0"}|server.js""",
         "node:lts", "@yarnpkg/cli-dist@4.1.0", "node")]
+    [InlineData("""package.json={"engines": {"node": "20.x"}}|server.js|.nvmrc=node""", "node:20", "npm", "node")]
     [InlineData($"{Express}|.nvmrc=20 # comment", "node:20", "npm install", "npm start")]
     [InlineData("""global.json={"sdk": {"version": "6.0.100", "rollForward": "latestMajor"}}|A.csproj=""" + WebSdk,
         "mcr.microsoft.com/dotnet/sdk:8.0", "publish", "A.dll")]
