@@ -217,7 +217,10 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (RecoveryTarget.OfBackupName(spec.Backup) is { } target
             && await client.FindAsync<VolumeBackup>(team.Metadata.Name, spec.Backup!, _stop) is null)
         {
-            _recovery = await WalRecovery.FindAsync(settings, owner, team, target, _stop);
+            var claim = await client.FindAsync<PersistentVolumeClaim>(team.Metadata.Name, target.Claim, _stop);
+            var volume = claim?.Spec.VolumeName is [_, ..] name
+                ? await client.FindAsync<PersistentVolume>(null, name, _stop) : null;
+            _recovery = await WalRecovery.FindAsync(settings, owner, team, target, volume, _stop);
             _warnings.Add(_recovery.Warning);
             return new() { File = _recovery.BaseFile };
         }

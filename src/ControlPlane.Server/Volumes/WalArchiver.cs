@@ -109,7 +109,7 @@ internal sealed class WalArchiver(
             // A new volume always lacks a base backup at first, which is not worth an event.
             if (coverage == WalShipper.Coverage.NoBase) _problems[claim.Uid] = "";
             else Report(claim, "the archive has a gap; the recoverable range resumes with the next backup");
-            await StartBackupAsync(claim, stop);
+            await StartBackupAsync(claim, pod, stop);
         }
         catch (Exception failure) when (!stop.IsCancellationRequested)
         {
@@ -128,11 +128,13 @@ internal sealed class WalArchiver(
         return true;
     }
 
-    private async Task StartBackupAsync(ResourceObject claim, CancellationToken stop)
+    private async Task StartBackupAsync(ResourceObject claim, Pod pod, CancellationToken stop)
     {
+        // A backup that began while this volume was being filled is of the replaced one, and so predates the pod.
         var createdAt = VolumeOf(claim)?.Metadata.CreationTimestamp;
         var last = _backups.Cache.InNamespace(claim.Namespace!).Select(item => item.As<VolumeBackup>())
             .Where(backup => backup.Spec.Claim == claim.Name && backup.Metadata.CreationTimestamp >= createdAt)
+            .Where(backup => backup.Metadata.CreationTimestamp > pod.Metadata.CreationTimestamp)
             .MaxBy(backup => backup.Metadata.CreationTimestamp);
 
         // ClaimMonitor retries a failed one.

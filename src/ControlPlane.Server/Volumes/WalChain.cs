@@ -31,14 +31,24 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
     /// <summary>Returns what a recovery needs.</summary>
     /// <param name="files">Of one claim.</param>
     /// <param name="time">Null for the end of the archive.</param>
+    /// <param name="current">The claim's volume, or null if it has none.</param>
     /// <exception cref="VolumeCopyException">The archive does not reach it. Names the ranges that it has.</exception>
-    public static WalChain To(DateTimeOffset? time, List<WalFile> files)
+    public static WalChain To(
+        DateTimeOffset? time, List<WalFile> files, (string Chain, DateTimeOffset? CreatedAt)? current = null)
     {
         var chains = files.Where(file => file.IsMarker).OrderBy(file => file.Time)
             .Select(marker => From(marker, files)).ToList();
         if (chains.Count == 0)
         {
             throw new VolumeCopyException("this database has no archive; restore a backup, without --time");
+        }
+
+        // Until a new volume has a backup, the newest marker is of the history that a restore or an undo has left.
+        // A volume that predates all markers is instead the outdated record of a restored cluster.
+        if (time is null && current is { } volume && volume.CreatedAt > chains[0].Marker.Time
+            && !chains.Exists(one => one.Marker.Chain == volume.Chain))
+        {
+            throw Rejection("has no backup since the last restore, undo or move", chains);
         }
 
         var chain = chains.FindLast(one => time is null || one.Marker.Time <= time);
@@ -51,10 +61,7 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
         }
 
         var problem = chain is { HasGap: true } ? $"has a gap after {chain.End:u}" : $"does not cover {time:u}";
-        var ranges = chains.DistinctBy(one => (one.Marker.Chain, one.End)).TakeLast(RangesShownMax)
-            .Select(one => $"{one.Marker.Time.AddSeconds(1):u} to {one.End:u}");
-        throw new VolumeCopyException(
-            $"nothing was changed, because the archive {problem}; choose a time from {string.Join(", or ", ranges)}");
+        throw Rejection(problem, chains);
     }
 
     /// <summary>
@@ -85,5 +92,13 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
                 .ToDictionary(chain => chain.Key, chain => chain.Min());
             return files.FindAll(file => starts.TryGetValue(file.Chain, out var start) && start <= file.Last);
         }
+    }
+
+    private static VolumeCopyException Rejection(string problem, List<WalChain> chains)
+    {
+        var ranges = chains.Where(one => one.End > one.Marker.Time).DistinctBy(one => (one.Marker.Chain, one.End))
+            .TakeLast(RangesShownMax).Select(one => $"a time from {one.Marker.Time.AddSeconds(1):u} to {one.End:u}");
+        var choices = string.Join(", or ", ranges.Append("a backup"));
+        return new VolumeCopyException($"nothing was changed, because the archive {problem}; choose {choices}");
     }
 }

@@ -24,6 +24,22 @@ public sealed class WalChainTests
     }
 
     [Fact]
+    public void Latest_never_selects_the_history_that_an_undo_has_left()
+    {
+        List<WalFile> files = [At(0, 1), At(1, 1, 2), At(2, 2) with { Chain = "restored" }];
+        var undone = ("undone", Start.AddHours(3));
+        Assert.EndsWith("undo or move; choose a time from 2030-01-01 00:00:01Z to 2030-01-01 01:00:00Z, or a backup",
+            Assert.Throws<VolumeCopyException>(() => WalChain.To(null, files, undone)).Message);
+        Assert.Equal("a", WalChain.To(Start.AddHours(1), files, undone).Marker.Chain);
+        files.Add(At(4, 4) with { Chain = "undone" });
+        Assert.Equal("undone", WalChain.To(null, files, undone).Marker.Chain);
+
+        // A cluster that was restored from an older backup knows only an earlier volume.
+        Assert.Equal("undone", WalChain.To(null, files, ("restored", Start.AddHours(2))).Marker.Chain);
+        Assert.Equal("undone", WalChain.To(null, files, ("expired", Start.AddDays(-30))).Marker.Chain);
+    }
+
+    [Fact]
     public void Retention_fits_the_limit_and_never_breaks_a_chain_that_it_keeps()
     {
         var random = new Random(1);
