@@ -96,7 +96,7 @@ internal static class BackupRules
 
     private static IEnumerable<Symptom> StrandedClaims(Scrape leader) =>
         ClaimsWith(leader, NodeDeleted).Select(claim => new Symptom($"claim {claim}", "is on a node that was deleted",
-            $"bring the host back, or run: controlplane volume restore -n {claim.Replace('/', ' ')} --replace")
+            $"bring the host back, or run: {LostClaims.RestoreCommandOf(claim)}")
         {
             Key = claim,
             Severity = ProblemSeverity.Error,

@@ -140,11 +140,18 @@ internal sealed class ClaimMonitor(ControllerContext context)
         if (node?.IsReady == true) return;
         var advice = $"Claim {claim.Name} is on node {nodeName}, which is {(node is null ? "deleted" : "not ready")}. "
             + $"If it is lost for good, {(node is null ? "" : $"run `kubectl delete node {nodeName}`, and ")}"
-            + (backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
-                ? $"restore the last backup: controlplane volume restore -n {claim.Namespace} {claim.Name} --replace"
-                : "have an administrator restore a file (`controlplane volume restore --latest`), as it has no "
-                    + $"VolumeBackup, or start empty: kubectl delete pvc -n {claim.Namespace} {claim.Name}");
+            + RemedyFor(claim, backups);
         foreach (var pod in PodsOf(claim).Where(pod => IsNews(pod, advice))) Warn(pod, "VolumeNodeLost", advice);
+    }
+
+    private static string RemedyFor(ResourceObject claim, IEnumerable<VolumeBackup> backups)
+    {
+        var name = $"{claim.Namespace}/{claim.Name}";
+        if (LostClaims.RecoveryCommandOf(name) is { } command) return $"recover the database: {command}";
+        return backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
+            ? $"restore the last backup: {LostClaims.RestoreCommandOf(name)}"
+            : "have an administrator restore a file (`controlplane volume restore --latest`), as it has no "
+                + $"VolumeBackup, or start empty: kubectl delete pvc -n {claim.Namespace} {claim.Name}";
     }
 
     private IEnumerable<ResourceObject> PodsOf(ResourceObject claim) =>
