@@ -35,16 +35,6 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     private static readonly string[] IdentifyingAnnotations =
         [AppVersion.VersionAnnotation, AppVersion.RestartAnnotation, StartupRequest.Annotation];
 
-    private long _renewedAt;
-
-    /// <summary>Renews the lock during a wait, but not at each poll: every renewal is a replicated write.</summary>
-    public async Task KeepLockAsync(CancellationToken stop)
-    {
-        if (TimeProvider.System.GetElapsedTime(_renewedAt) < ReleaseLock.Duration / 6) return;
-        _renewedAt = TimeProvider.System.GetTimestamp();
-        await held.RenewAsync(stop);
-    }
-
     /// <param name="workload">The Job or Deployment as it was written.</param>
     /// <exception cref="UserException">It failed or timed out. The message ends in the last log lines.</exception>
     public async Task WaitAsync(string process, ResourceObject workload, CancellationToken stop)
@@ -65,7 +55,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         // Reports a timeout like any other failure, with the pod's state and log.
         async Task<bool> IsDoneAsync()
         {
-            await KeepLockAsync(stop);
+            await held.KeepAsync(stop);
             var current = await context.Store.Client.GetAsync(workload.Key, stop);
             var all = await PodsOfAsync(process, stop);
             var pods = all.FindAll(pod =>
@@ -131,7 +121,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
 
         async Task<bool> HasExitedAsync()
         {
-            await KeepLockAsync(stop);
+            await held.KeepAsync(stop);
             var current = (await context.Store.Client.GetAsync(deployment, stop)).As<Deployment>();
             return current.Status.ObservedGeneration >= current.Metadata.Generation
                 && (await PodsOfAsync(process, stop)).All(pod => pod.IsFinished || IsOnLostNode(pod));

@@ -164,7 +164,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
 
         async Task<bool> IsRevertedAsync()
         {
-            await _follower.KeepLockAsync(stop);
+            await held.KeepAsync(stop);
             return (await Store.ListAsync(Deployment.Resource, stop)).Select(one => one.As<Deployment>()).All(one =>
                 one.Status.ObservedGeneration >= one.Metadata.Generation
                 && one.Status.Replicas == one.Status.UpdatedReplicas
