@@ -67,7 +67,10 @@ public sealed partial class DatabaseTests
     private async Task ScaleAsync()
     {
         await RunAsync("kubectl scale sts shop-postgres --replicas 2");
-        await PrintsAsync("kubectl logs shop-postgres-1", "another pod has this volume|ready to accept");
+
+        // A second server that opens the files loses rows only in some runs, and crashes in others.
+        var log = await PrintsAsync("kubectl logs shop-postgres-1", "another pod has this volume|LOG: ");
+        Assert.DoesNotContain("LOG: ", log);
         await WaitForWritesAsync(count: 20);
         await RunAsync("kubectl scale sts shop-postgres --replicas 1; kubectl wait --for delete pod/shop-postgres-1");
     }
