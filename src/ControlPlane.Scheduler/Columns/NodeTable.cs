@@ -249,6 +249,9 @@ public sealed partial class NodeTable
     /// <summary>Returns a row's version, which is incremented whenever its free amounts change. Never 0.</summary>
     internal int VersionOf(int row) => _versions[row];
 
+    /// <summary>The <see cref="VersionOf"/> each row.</summary>
+    internal ReadOnlySpan<int> Versions => _versions;
+
     /// <summary>
     /// Returns a resource's free amounts, padded to at least <see cref="RowCount"/> rounded up to a block. Owned by the
     /// table and valid until its next change.

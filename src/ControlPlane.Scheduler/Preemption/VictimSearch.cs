@@ -65,51 +65,38 @@ public sealed class VictimSearch
         }
 
         // Under a limit, a placement anywhere changes the cost of every node.
-        var costs = _shortfall.Limited is null ? cache.Of(_rule.Pod, _table.RowCount) : new RowCost[_table.RowCount];
+        var costs = _shortfall.Limited is null ? cache.Of(_rule.Pod, _table.RowCount) : new RowCosts(_table.RowCount);
         for (var staleCount = 0; ; staleCount++)
         {
-            if (staleCount == StaleCostsMax) Array.Clear(costs);
+            if (staleCount == StaleCostsMax) costs.Clear();
             var best = BestOf(rows, costs);
             if (best < 0) return null;
             var expected = costs[best].Rank;
-            var victims = Evaluate(best, out costs[best]);
-            if (costs[best].Rank <= expected) return new(best, victims!);
+            var victims = Evaluate(best, out var cost);
+            costs[best] = cost;
+            if (cost.Rank <= expected) return new(best, victims!);
         }
     }
 
-    private int BestOf(byte[] rows, RowCost[] costs)
+    private int BestOf(byte[] rows, RowCosts costs)
     {
-        var best = CheapestOf(rows, costs);
+        var best = costs.CheapestOf(rows, _table.Versions, CostOf);
         var affinity = _rule.Pod.Class.Affinity;
         if (best < 0 || !affinity.HasPreferences) return best;
         var cheapest = new byte[rows.Length];
-        for (var row = 0; row < costs.Length; row++)
+        for (var row = 0; row < _table.RowCount; row++)
         {
             if (costs[row].Rank == costs[best].Rank && RowBits.Has(rows, row)) RowBits.Set(cheapest, row, true);
         }
 
-        PreferenceScoring.RetainBest(affinity, cheapest, costs.Length);
-        return CheapestOf(cheapest, costs);
+        PreferenceScoring.RetainBest(affinity, cheapest, _table.RowCount);
+        return costs.CheapestOf(cheapest, _table.Versions, CostOf);
     }
 
-    // Evaluates the rows that have changed. Returns the first with the lowest rank and then age, or -1.
-    private int CheapestOf(byte[] rows, RowCost[] costs)
+    private RowCost CostOf(int row)
     {
-        var best = -1;
-        var leastRank = RowCost.Infeasible;
-        var leastAge = long.MinValue;
-        for (var row = 0; row < costs.Length; row++)
-        {
-            if (!RowBits.Has(rows, row)) continue;
-            ref var cost = ref costs[row];
-            if (cost.Version != _table.VersionOf(row)) Evaluate(row, out cost);
-            if (cost.Rank == leastRank ? cost.Age >= leastAge : cost.Rank > leastRank) continue;
-            best = row;
-            leastRank = cost.Rank;
-            leastAge = cost.Age;
-        }
-
-        return best;
+        Evaluate(row, out var cost);
+        return cost;
     }
 
     private bool TryCollectUnder(QueueNode limited)

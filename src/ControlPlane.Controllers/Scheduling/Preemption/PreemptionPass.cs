@@ -21,12 +21,8 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     // less. One pass does the work of at most this many full searches and leaves the rest to the next pass.
     private const int FullSearchesMax = 2;
 
-    // The work of a pass in a small cluster, and the least that a search costs, both in nodes evaluated.
+    // The work of a pass in a small cluster, and the least that a failed search costs, both in nodes evaluated.
     private const int WorkMin = 4000, SearchCostMin = 20;
-
-    // The same for one that succeeds from cached costs. The next pass evaluates all nodes again, so a pass must
-    // nominate enough pods to pay for that.
-    private const int RepeatCostMin = 4;
 
     private readonly PreemptionCache _cache = new();
     private readonly Stack<Action> _undo = [];
@@ -65,7 +61,7 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         var source = new VictimSource(state, rule.Pod, this) { IncludesOffers = includesOffers };
         var search = new VictimSearch(state.Queues.Tree, rule, source);
         var found = search.Find(_cache);
-        _work += Math.Max(found is null ? SearchCostMin : RepeatCostMin, search.EvaluatedCount);
+        _work += found is null ? Math.Max(SearchCostMin, search.EvaluatedCount) : search.EvaluatedCount;
         if (found is not null) return new(rule, source, found, Obstacle.None, null);
         _cache.Remove(rule.Pod);
         var budget = search.Obstacle == Obstacle.Budget ? NameOfBudget(source, search.Protected!) : null;
