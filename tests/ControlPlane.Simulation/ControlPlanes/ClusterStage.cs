@@ -39,8 +39,8 @@ internal sealed partial class ClusterStage : IScenarioTarget
     // Longer than a scheduling round plus an event batch.
     private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(5);
 
-    // These kinds change constantly because of heartbeats.
-    private static readonly string[] IgnoredKinds = ["Lease", "Node"];
+    // These kinds change periodically, with heartbeats and accounting.
+    private static readonly string[] IgnoredKinds = ["Lease", "Node", "QueueUsage"];
 
     private readonly SimulatedTime _time = new();
     private readonly SeededRandom _random = new(1);

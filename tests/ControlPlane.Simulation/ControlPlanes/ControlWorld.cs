@@ -48,6 +48,7 @@ internal sealed class ControlWorld
     private readonly ObjectLedger _ledger = new();
     private readonly List<SimulatedHost> _machines = [];
     private readonly Queue<string> _log = new();
+    private readonly HashSet<string> _idleUsageWrites = [];
     private readonly bool _keepsLog;
     private readonly SilenceFaults? _silence;
     private SimulatedServer? _leader, _follower;
@@ -176,6 +177,9 @@ internal sealed class ControlWorld
         _nextPoll = _time.Elapsed + PollInterval;
         if (!_worked.IsCompleted || !_faults.IsCompleted || _leader is null) return true;
         var busy = _ledger.Written.Find(IsWork);
+        // Replicas move minutes after a node has returned. The cluster must then converge again, by the same deadline.
+        if (_ledger.HasReplicaMove) _idleSince = null;
+        CheckUsageWrites();
         _ledger.ClearWritten();
         _loggedCount = 0;
         _missing = _framework.IsCompleted
@@ -201,9 +205,26 @@ internal sealed class ControlWorld
         return true;
     }
 
-    // An idle cluster only writes node heartbeats and deletes expired events.
+    // A queue's usage is stored every five minutes, which is longer than the idle period.
+    private void CheckUsageWrites()
+    {
+        if (_idleSince is null)
+        {
+            _idleUsageWrites.Clear();
+            return;
+        }
+
+        foreach (var written in _ledger.Written.Where(IsUsage))
+        {
+            Guarantee.That(_idleUsageWrites.Add(written), written, static write => $"an idle cluster repeats: {write}");
+        }
+    }
+
+    private static bool IsUsage(string written) => written.Contains("/queueusages/");
+
+    // An idle cluster only writes node heartbeats and the queues' usage, and deletes expired events.
     private static bool IsWork(string written) =>
-        !written.Contains("/leases/") && !written.Contains("/core/nodes/")
+        !written.Contains("/leases/") && !written.Contains("/core/nodes/") && !IsUsage(written)
         && !written.StartsWith("deleted /registry/core/events/", StringComparison.Ordinal);
 
     private void Lead()

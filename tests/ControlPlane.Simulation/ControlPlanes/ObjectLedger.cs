@@ -63,7 +63,14 @@ internal sealed class ObjectLedger
     /// <summary>The writes since <see cref="ClearWritten"/>, in order.</summary>
     public List<string> Written { get; } = [];
 
-    public void ClearWritten() => Written.Clear();
+    /// <summary>Whether one of <see cref="Written"/> is about the move of a replica.</summary>
+    public bool HasReplicaMove { get; private set; }
+
+    public void ClearWritten()
+    {
+        Written.Clear();
+        HasReplicaMove = false;
+    }
 
     public void Read(StoreView view)
     {
@@ -83,6 +90,10 @@ internal sealed class ObjectLedger
         $": {pod.Status.Phase}{(pod.IsReady ? ", ready" : "")}{(pod.Metadata.IsBeingDeleted ? ", being deleted" : "")}"
         + (pod.IsBound ? $", on {pod.Spec.NodeName}" : "");
 
+    // These are the reasons of a moving pod's condition and of the scheduler's events about it.
+    private static bool IsAboutMove(ReadOnlySpan<byte> json) =>
+        json.IndexOf("\"Rebalancing\""u8) >= 0 || json.IndexOf("\"NotRebalanced\""u8) >= 0;
+
     private static string SlotOf(Job job) => job.Metadata.Annotations?.GetValueOrDefault(ScheduledAnnotation) ?? "";
 
     private static int MilliCpuOf(Pod pod) => pod.Spec.Containers.Sum(
@@ -93,7 +104,12 @@ internal sealed class ObjectLedger
     {
         WriteCount++;
         _fingerprint.Add(change.Key.Span);
-        if (change.Current is { } current) _fingerprint.Add(current.Value.Span);
+        if (change.Current is { } current)
+        {
+            _fingerprint.Add(current.Value.Span);
+            HasReplicaMove |= IsAboutMove(current.Value.Span);
+        }
+
         var key = Encoding.UTF8.GetString(change.Key.Span);
         Written.Add($"{(change.Current is null ? "deleted" : change.Previous is null ? "created" : "changed")} {key}");
         if (HasTwoLeaders && change.Previous is null && key.StartsWith(_offerPrefix, StringComparison.Ordinal))
