@@ -191,7 +191,8 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
     {
         var kubectl = await StartAsync(1);
         Write("Procfile", $"{Serve}\nworker: sleep 1000");
-        Write("Appfile.yaml", "{from: ../base.tar, processes: {run: {volumes: {data: {path: /data}}}}}");
+        Write("Appfile.yaml",
+            "{from: ../base.tar, processes: {web: {drain: 3s}, run: {volumes: {data: {path: /data}}}}}");
         await RunAsync("deploy shop --host shop.test");
         Assert.Contains("already serves", await RunAsync("deploy shop --name other --host shop.test", 1));
         await Task.WhenAll(RunAsync("app config set -a shop A=1"), RunAsync("app config set -a shop B=2"));

@@ -91,6 +91,7 @@ public sealed class GuestTests(ITestOutputHelper output) : IAsyncDisposable
             mkdir shop
             echo Hello > shop/index.html
             echo 'web: busybox httpd -f -p $PORT' > shop/Procfile
+            echo 'processes: {web: {drain: 3s}}' > shop/Appfile.yaml
             controlplane deploy shop --from ./base.tar --host shop.test --timeout 7m
             """));
         await UntilServingAsync();
