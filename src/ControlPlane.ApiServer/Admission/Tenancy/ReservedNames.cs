@@ -70,6 +70,7 @@ internal static class ReservedNames
         new(Pod.Resource, DynamicPorts.Annotation, ReservedFor.Creator),
         new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),
         new(Node.Resource, Node.AgentAnnotation, ReservedFor.Agent),
+        new(Node.Resource, PodEncryption.KeyAnnotation, ReservedFor.Agent),
         new(Node.Resource, ExposedStatus.NodeAnnotation, ReservedFor.Agent),
         new(Node.Resource, RevocableCapacity.Annotation, ReservedFor.Agent),
     ];
@@ -78,6 +79,7 @@ internal static class ReservedNames
     [
         new(ConfigMap.Resource, ClusterFeature.Key.Name, "the feature switches"),
         new(ConfigMap.Resource, ClusterRanges.ConfigMapName, "the cluster's address ranges"),
+        new(ConfigMap.Resource, "controlplane-public-addresses", "the names in the servers' certificates"),
         new(ConfigMap.Resource, "controlplane-backup", "the status of backups"),
         new(ConfigMap.Resource, "controlplane-backup-owner", "the ID of the backups that this cluster may delete"),
         new(Secret.Resource, "controlplane-backup", "the destination and keys of backups"),
