@@ -37,17 +37,8 @@ public static class HostAddresses
     /// <summary>Returns the servers that the agent of a data directory last knew.</summary>
     public static IReadOnlyList<Uri> ServersKnownTo(string data) => KnownServers.ReadCache(data, configured: null);
 
-    /// <summary>Returns the link that has an address, or null if it is not one of this host's.</summary>
-    public static (string Name, IPNetwork Subnet)? LinkOf(IPAddress address)
-    {
-        foreach (var link in HostLinks.All())
-        {
-            var own = link.GetIPProperties().UnicastAddresses.FirstOrDefault(one => one.Address.Equals(address));
-            if (own is not null) return (link.Name, new IPNetwork(address, own.PrefixLength));
-        }
-
-        return null;
-    }
+    /// <inheritdoc cref="HostLinks.Of"/>
+    public static (string Name, IPNetwork Subnet)? LinkOf(IPAddress address) => HostLinks.Of(address);
 
     /// <summary>Returns whether a node with a pod CIDR responds through this host's tunnel.</summary>
     public static async Task<bool> ReachesAsync(Node node, CancellationToken cancellationToken)

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.NetworkInformation;
 
 namespace ControlPlane.Agent.Linux;
@@ -6,6 +7,18 @@ namespace ControlPlane.Agent.Linux;
 internal static class HostLinks
 {
     private const int AttemptsMax = 10;
+
+    /// <summary>Returns the link that has an address, or null if it is not one of this host's.</summary>
+    public static (string Name, IPNetwork Subnet)? Of(IPAddress address)
+    {
+        foreach (var link in All())
+        {
+            var own = link.GetIPProperties().UnicastAddresses.FirstOrDefault(one => one.Address.Equals(address));
+            if (own is not null) return (link.Name, new IPNetwork(address, own.PrefixLength));
+        }
+
+        return null;
+    }
 
     public static NetworkInterface[] All()
     {

@@ -231,10 +231,10 @@ internal sealed class NodeTunnel(IPAddress nodeAddress, WireGuardLink? wireGuard
     private bool CanPinSource()
     {
         if (OnLink(nodeAddress) is null) return false;
-        if (HostAddresses.LinkOf(nodeAddress) is not { Name: not "lo" } own) return true;
+        if (HostLinks.Of(nodeAddress) is not { Name: not "lo" } own) return true;
         var routed = _peers.Values.Where(peer => !own.Subnet.Contains(peer));
         var sources = routed.Select(SourceToward).OfType<IPAddress>().Distinct();
-        return sources.All(source => HostAddresses.LinkOf(source)?.Name == own.Name);
+        return sources.All(source => HostLinks.Of(source)?.Name == own.Name);
     }
 
     /// <summary>Returns the source address of the route to a host, or null without a route. Sends nothing.</summary>
