@@ -42,7 +42,7 @@ internal sealed class TransferSocket(WebSocket socket)
     }
 
     /// <summary>For the server. Copies any archive, and returns the digest of the agent's directory.</summary>
-    /// <exception cref="IOException">The agent reported an error.</exception>
+    /// <exception cref="TransferException">The agent reported an error.</exception>
     public async Task<string> ReceiveResultAsync(
         Stream archive, Action<TransferReport> onReport, CancellationToken stop)
     {
@@ -57,7 +57,7 @@ internal sealed class TransferSocket(WebSocket socket)
                 if (type == WebSocketMessageType.Binary) await archive.WriteAsync(bytes, stop);
                 else if (JsonSerializer.Deserialize(bytes.Span, TransferJson.Default.TransferReport) is { } report)
                 {
-                    if (report.Error is { } error) throw new IOException(error);
+                    if (report.Error is { } error) throw new TransferException(error);
                     onReport(report);
                     if (report.Digest is { } digest) return digest;
                 }
@@ -86,6 +86,9 @@ internal sealed class TransferSocket(WebSocket socket)
 /// <param name="Missed">What an export has missed because it changed meanwhile, as a clause.</param>
 internal sealed record TransferReport(long DoneBytes, long TotalBytes, string? Digest = null, string? Error = null,
     string? Loss = null, string? Missed = null);
+
+/// <summary>The error in an agent's report, as opposed to one of the archive's stream.</summary>
+internal sealed class TransferException(string message) : IOException(message);
 
 [JsonSerializable(typeof(TransferReport))]
 internal sealed partial class TransferJson : JsonSerializerContext;

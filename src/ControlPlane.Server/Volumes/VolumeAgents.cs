@@ -151,6 +151,11 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             await ConnectAsync(volume.LocalNode!, request, async socket => digest = await use(new(socket)));
             return digest;
         }
+        catch (TransferException failure)
+        {
+            // It is about the team's own volume, so unlike the storage's errors it is not withheld.
+            throw new VolumeCopyException(failure.Message);
+        }
         catch (ApiException rejection) when (rejection.IsNotFound)
         {
             // An earlier release looks for the pod.
