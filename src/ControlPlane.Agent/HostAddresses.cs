@@ -3,7 +3,6 @@ using System.Net.NetworkInformation;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
-using ControlPlane.Agent.Streams;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
 
@@ -33,9 +32,6 @@ public static class HostAddresses
 
     /// <inheritdoc cref="WireGuardLink.FindObstacle"/>
     public static string? FindEncryptionObstacle() => WireGuardLink.FindObstacle();
-
-    /// <summary>Returns the servers that the agent of a data directory last knew.</summary>
-    public static IReadOnlyList<Uri> ServersKnownTo(string data) => KnownServers.ReadCache(data, configured: null);
 
     /// <inheritdoc cref="HostLinks.Of"/>
     public static (string Name, IPNetwork Subnet)? LinkOf(IPAddress address) => HostLinks.Of(address);

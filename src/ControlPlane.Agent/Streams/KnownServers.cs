@@ -14,26 +14,22 @@ namespace ControlPlane.Agent.Streams;
 internal sealed class KnownServers(ImmutableArray<Uri> configured, string? data, Action<ImmutableArray<Uri>> onKnown)
     : IAgentComponent
 {
-    private const string FileName = "servers.json";
-
     private readonly CacheWriter _writer = new();
     private volatile ImmutableList<Uri> _all = [.. configured];
 
     /// <summary>All servers, the ready ones first.</summary>
     public ImmutableList<Uri> All => _all;
 
-    private string? CachePath => data is null ? null : Path.Combine(data, FileName);
+    private string? CachePath => data is null ? null : Path.Combine(data, "servers.json");
 
     /// <summary>Loads the cache, unless the configured servers have changed, as they do after a restore.</summary>
     public void Start()
     {
-        if (data is not null && ReadCache(data, string.Join(',', configured)) is [_, ..] cached) Set(cached);
+        if (CachePath is null) return;
+        var cached = CacheFile.Read(CachePath, json => json.Text("configured") == string.Join(',', configured)
+            ? json.Texts("servers").Select(text => new Uri(text)).ToList() : []);
+        if (cached is { Count: > 0 }) Set(cached);
     }
-
-    /// <param name="configured">The servers for which the cache must have been written, or null for any.</param>
-    public static List<Uri> ReadCache(string data, string? configured) => CacheFile.Read(
-        Path.Combine(data, FileName), json => configured is null || json.Text("configured") == configured
-            ? json.Texts("servers").Select(text => new Uri(text)).ToList() : []) ?? [];
 
     public void Set(IReadOnlyList<Uri> listed)
     {

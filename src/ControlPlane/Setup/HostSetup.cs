@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Agent;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -143,8 +142,6 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
     private async Task MoveServerAsync(ClientConfig admin, string former, Terminal silent, CancellationToken stop)
     {
         var formerUrl = SetupState.ApiUrlOf(former);
-        var known = HostAddresses.ServersKnownTo(SetupState.AgentDirectory).Concat(_host.JoinUrls);
-        List<Uri> others = [.. known.Except([formerUrl, _host.ApiUrl])];
         var server = HostService.OfServer(_host, _binary);
         if (HostChecks.IsOwn(former))
         {
@@ -157,6 +154,8 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         AdminKubeConfig.ReplaceServer(SetupState.AdminKubeConfigPath, formerUrl, _host.ApiUrl);
         _host = (_host with { Server = _host.Server?.AsUnknown() }).Save();
         await server.StartAsync(terminal);
+        using var moved = new Cluster(admin with { Servers = [_host.ApiUrl] }, null, silent);
+        var others = await new ServerMembership(_host, moved, terminal, request.Timeout).ListOthersAsync(stop);
         using var cluster = new Cluster(admin with { Servers = [.. others, _host.ApiUrl] }, null, silent);
         await new ServerMembership(_host, cluster, terminal, request.Timeout).UpdateAddressAsync(stop);
         _host = (_host with { Server = server.Wanted, MovedFrom = null }).Save();

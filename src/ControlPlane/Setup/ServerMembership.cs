@@ -21,6 +21,15 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
     public Task<string> AddAsync(CancellationToken stop) =>
         Retries.WhileAsync(() => TryAddAsync(stop), MemberApi.MayBeTemporary, RetryInterval, timeout, stop);
 
+    /// <summary>Returns the API addresses of the other members. A server lists them even without a quorum.</summary>
+    public async Task<List<Uri>> ListOthersAsync(CancellationToken stop)
+    {
+        var listing = await Retries.WhileAsync(() => MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop),
+            IsTemporary, RetryInterval, timeout, stop);
+        var others = listing.Members.Where(member => member.Name != host.Name);
+        return [.. others.Select(member => SetupState.ApiUrlOf(new Uri($"tcp://{member.PeerAddress}").Host))];
+    }
+
     /// <summary>Records the server's new peer address, through any server that has a quorum.</summary>
     public async Task UpdateAddressAsync(CancellationToken stop)
     {
@@ -36,8 +45,6 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
 
         Task<ListedMember> TryAsync() => MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Put,
             $"members/{host.Name}", new MemberRequest(PeerAddress: host.PeerAddress), stop);
-
-        static bool IsTemporary(Exception error) => error is IOException || MemberApi.MayBeTemporary(error);
     }
 
     /// <summary>Promotes the server once it has caught up, unless it has to wait for a third.</summary>
@@ -71,6 +78,8 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         return pair.Find(one => one.MissingBlobs > 0) is { } behind
             ? throw ApiErrors.NotNow($"{behind.Name} lacks {behind.MissingBlobs} image blobs") : pair;
     }
+
+    private static bool IsTemporary(Exception error) => error is IOException || MemberApi.MayBeTemporary(error);
 
     private async Task<string> TryAddAsync(CancellationToken stop)
     {
