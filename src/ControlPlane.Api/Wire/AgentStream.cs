@@ -173,6 +173,10 @@ public sealed record LogRequest
     public DateTimeOffset? SinceTime { get; init; }
 
     public long? LimitBytes { get; init; }
+
+    /// <summary>A <see cref="Clients.HistoryRequest"/> in JSON, instead of a pod. An older agent returns 404.</summary>
+    [JsonInclude]
+    internal string? History { get; init; }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

@@ -7,7 +7,7 @@ namespace ControlPlane.Client.Events;
 /// <summary>
 /// Maps occurrences to Event objects, as client-go's correlator does. A repeated message increments the count, more
 /// than ten distinct messages for one reason are aggregated, and each object is rate-limited to a burst of 25 and then
-/// one event per five minutes.
+/// one event per five minutes. Each reason for a warning has a budget of its own, so that no other event crowds it out.
 /// </summary>
 /// <remarks>Not thread-safe. Only the recorder's loop uses it.</remarks>
 /// <param name="host">The source host of the events, or null.</param>
@@ -30,7 +30,8 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
     public Series? Correlate(string component, PlanStep.Event occurrence, DateTimeOffset now)
     {
         ClearWhenFull();
-        if (!IsAllowed($"{component}|{occurrence.Uid}|{occurrence.About}", now)) return null;
+        var budget = occurrence.Type == "Warning" ? occurrence.Reason : "";
+        if (!IsAllowed($"{component}|{occurrence.Uid}|{occurrence.About}|{budget}", now)) return null;
 
         var aggregateKey = $"{component}|{run}{occurrence.Uid}|{occurrence.About}|{occurrence.FieldPath}"
             + $"{occurrence.Type}|{occurrence.Reason}";

@@ -109,6 +109,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Give apps a role that is no superuser in new PostgreSQL databases",
         check: "Migrations that create roles or untrusted extensions need `superuser` or `extensions` in Appfile.yaml");
 
+    internal static ClusterFeature LogRetention { get; } = Add(ProductRelease.V05, "log-retention",
+        "Keep logs on their node for a week after their pods are gone",
+        check: "Deleting a pod no longer erases its log. Each node uses up to 2 GiB. Disabling it erases those logs");
+
     internal static ClusterFeature IngressRedirects { get; } = Add(ProductRelease.V05, "ingress-redirects",
         "Apply the redirects, rewrites and regular expressions in the annotations of Ingresses",
         check: "Check `kubectl get ingresses -A -o yaml` for nginx's annotations; Helm charts often set some");
