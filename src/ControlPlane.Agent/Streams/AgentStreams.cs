@@ -140,7 +140,7 @@ internal sealed class AgentStreams : IAgentComponent, IAsyncDisposable
                 .. (from subset in found.As<Endpoints>().Subsets
                     from address in subset.Addresses.Concat(subset.NotReadyAddresses)
                     from port in subset.Ports
-                    orderby subset.Addresses.IsEmpty
+                    orderby !subset.Addresses.Contains(address)
                     select new UriBuilder(port.Name == "http" ? "http" : "https", address.Ip, port.Port).Uri)
                     .Distinct(),
             ];

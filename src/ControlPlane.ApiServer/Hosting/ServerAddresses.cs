@@ -26,23 +26,12 @@ internal static class ServerAddresses
                address.Text("targetRef", "kind") == MemberKind ? address.Text("targetRef", "name") : "", isReady),
     ];
 
-    // One subset per server: servers on the same host differ only by port, and a subset is the product of its addresses
-    // and ports.
-    public static JsonArray ToSubsets(IEnumerable<ListedServer> servers) => new([.. servers.Select(server =>
-    {
-        var address = new JsonObject { ["ip"] = server.Host };
-        if (server.Member.Length > 0)
-        {
-            address["targetRef"] = new JsonObject { ["kind"] = MemberKind, ["name"] = server.Member };
-        }
-
-        return new JsonObject
-        {
-            [server.IsReady ? "addresses" : "notReadyAddresses"] = new JsonArray(address),
-            ["ports"] =
-                new JsonArray(new JsonObject { ["name"] = "https", ["port"] = server.Port, ["protocol"] = "TCP" }),
-        };
-    })]);
+    /// <summary>
+    /// Returns one subset for each port, those with a ready server first. Kubernetes has exactly one, so clients such
+    /// as Patroni read only the first.
+    /// </summary>
+    public static JsonArray ToSubsets(IEnumerable<ListedServer> servers) =>
+        new([.. servers.OrderBy(server => !server.IsReady).GroupBy(server => server.Port).Select(ToSubset)]);
 
     /// <summary>Lists a server once, in place of its earlier address and of an unclaimed entry for this one.</summary>
     public static ImmutableList<ListedServer> With(ImmutableList<ListedServer> listed, ListedServer self)
@@ -81,4 +70,25 @@ internal static class ServerAddresses
         ImmutableList<ListedServer> listed, IReadOnlyDictionary<string, bool> members) =>
         members.Keys.All(member => listed.Exists(one => one.Member == member)) ? []
             : listed.Where(one => !members.ContainsKey(one.Member)).Select(one => one.Address).Distinct();
+
+    private static JsonObject ToSubset(IGrouping<int, ListedServer> servers)
+    {
+        var subset = new JsonObject();
+        foreach (var group in servers.GroupBy(server => server.IsReady ? "addresses" : "notReadyAddresses"))
+        {
+            subset[group.Key] = new JsonArray([.. group.Select(ToAddress)]);
+        }
+
+        var port = new JsonObject { ["name"] = "https", ["port"] = servers.Key, ["protocol"] = "TCP" };
+        subset["ports"] = new JsonArray(port);
+        return subset;
+    }
+
+    private static JsonObject ToAddress(ListedServer server)
+    {
+        var address = new JsonObject { ["ip"] = server.Host };
+        if (server.Member.Length == 0) return address;
+        address["targetRef"] = new JsonObject { ["kind"] = MemberKind, ["name"] = server.Member };
+        return address;
+    }
 }

@@ -28,7 +28,8 @@ public sealed class ApiServerHostTests
             await NamesAsync(client, "/apis/scheduling.k8s.io/v1/priorityclasses"));
         var (_, endpoints) = await ServerFixture.SendAsync(
             client, "GET", "/api/v1/namespaces/default/endpoints/kubernetes");
-        var addresses = endpoints!["subsets"]!.AsArray().Select(subset => subset!["addresses"]![0]!["ip"]!.ToString());
+        var addresses = endpoints!["subsets"]!.AsArray().Single()!["addresses"]!.AsArray()
+            .Select(one => $"{one!["ip"]}");
         Assert.Equal(["10.0.0.2"], addresses);
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Hosting;
 
 namespace ControlPlane.Tests.ApiServer.Hosting;
@@ -30,7 +31,21 @@ public sealed class ServerAddressesTests
         var probes = ServerAddresses.Unclaimed(Parse(listed), states)
             .ToDictionary(address => address, address => responding.Contains(address.Host));
         var decided = ServerAddresses.Reconcile(Parse(listed), states, isComplete, probes);
-        Assert.Equal(Parse(expected), ServerAddresses.Read(new() { ["subsets"] = ServerAddresses.ToSubsets(decided) }));
+        Assert.Equal(Parse(expected), decided);
+
+        // Otherwise the leader would write the object in every round.
+        var stored = ServerAddresses.Read(new() { ["subsets"] = ServerAddresses.ToSubsets(decided) });
+        Assert.Equal(decided.OrderBy(server => !server.IsReady), stored);
+        Assert.Equal(stored, ServerAddresses.Reconcile(stored, states, isComplete, probes));
+    }
+
+    [Fact]
+    public void The_first_subset_has_all_ready_servers_of_its_port()
+    {
+        var subsets = ServerAddresses.ToSubsets([new("z", 7443, "9", IsReady: false), .. Parse("!a=1 b=2 c=3")]);
+        Assert.Equal(2, subsets.Count);
+        Assert.Equal(["b", "c"], subsets[0].Items("addresses").Select(address => address.Text("ip")));
+        Assert.Equal(["a"], subsets[0].Items("notReadyAddresses").Select(address => address.Text("ip")));
     }
 
     [Theory]
