@@ -1,17 +1,14 @@
 using System.Collections.Immutable;
 using System.Net;
-using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking;
 
 /// <summary>Reads unanswered connections from conntrack, and probes through the tunnel. Not thread-safe.</summary>
 internal sealed class TunnelTraffic(NodeTunnel tunnel, NftablesRules rules, TimeProvider time) : IPeerTraffic
 {
-    // The discard port. A reset is as good a response as a connection, and unlike a ping it needs no privilege.
-    private const int ProbePort = 9;
-
     // A larger list is skipped for a round per this many entries, which bounds the CPU time of a busy node.
     private const int FlowsPerRound = 2_000;
 
@@ -43,31 +40,8 @@ internal sealed class TunnelTraffic(NodeTunnel tunnel, NftablesRules rules, Time
         }
     }
 
-    public async Task<bool> ProbeAsync(IPNetwork peer, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        socket.Blocking = false;
-        try
-        {
-            socket.Connect(peer.BaseAddress, ProbePort);
-            return true;
-        }
-        catch (SocketException result)
-        {
-            // A local error proves nothing about the peer.
-            if (result.SocketErrorCode is not (SocketError.WouldBlock or SocketError.InProgress)) return true;
-        }
-
-        // The kernel's state decides, so an agent that gets no CPU time does not blame its peers.
-        const int checkCount = 8;
-        for (var check = 0; check < checkCount; check++)
-        {
-            await Task.Delay(timeout / checkCount, time, cancellationToken);
-            if (socket.Poll(0, SelectMode.SelectWrite) || socket.Poll(0, SelectMode.SelectError)) return true;
-        }
-
-        return false;
-    }
+    public Task<bool> ProbeAsync(IPNetwork peer, TimeSpan timeout, CancellationToken cancellationToken) =>
+        KernelProbe.RespondsAsync(peer.BaseAddress, timeout, time, cancellationToken);
 
     public bool HasEndpointsOn(IPNetwork peer) => rules.HasTargetIn(peer);
 

@@ -105,6 +105,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Give a queue's regular capacity to its running borrowers before its new pods",
         check: "A promoted borrower holds regular capacity, so higher tiers must preempt it");
 
+    internal static ClusterFeature DeadConnections { get; } = Add(ProductRelease.V05, "dead-connections",
+        "Abort connections to a pod that has left its Service, once its node has been silent for five seconds",
+        check: "Such a connection no longer resumes after a partition, so its client must reconnect");
+
     internal static ClusterFeature DatabaseRoles { get; } = Add(ProductRelease.V05, "database-roles",
         "Give apps a role that is no superuser in new PostgreSQL databases",
         check: "Migrations that create roles or untrusted extensions need `superuser` or `extensions` in Appfile.yaml");
