@@ -1,0 +1,40 @@
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Api.Kinds.StatefulSets;
+
+/// <summary>
+/// Identifies the members of an app's replicated PostgreSQL. Each is a StatefulSet of one pod, and the first has the
+/// names of a single instance (ADR 220).
+/// </summary>
+internal static class DatabaseMembers
+{
+    /// <summary>On a member's StatefulSet and pod, and on the claims of the added members.</summary>
+    public const string MemberLabel = "controlplane.dev/database-member";
+
+    /// <summary>On the pods and Patroni's ConfigMaps: the database's name, which is Patroni's scope.</summary>
+    public const string ScopeLabel = "controlplane.dev/database-scope";
+
+    /// <summary>Patroni sets it on its pod: <see cref="Primary"/> or <c>replica</c>.</summary>
+    public const string RoleLabel = "controlplane.dev/database-role";
+
+    public const string Primary = "primary", First = "a";
+
+    public static IReadOnlyList<string> Added { get; } = ["b", "c"];
+
+    public static IReadOnlyList<string> All { get; } = [First, .. Added];
+
+    /// <summary>Returns null for a single instance.</summary>
+    public static string? MemberOf(ObjectMeta metadata) => metadata.Labels?.GetValueOrDefault(MemberLabel);
+
+    public static bool IsAdded(ObjectMeta metadata) => MemberOf(metadata) is not (null or First);
+
+    /// <summary>Returns the pod that the Service leads to, or null during a failover.</summary>
+    /// <param name="pods">Of one database.</param>
+    public static Pod? PrimaryOf(IEnumerable<Pod> pods)
+    {
+        var primaries = pods.Where(pod =>
+            pod is { IsReady: true, IsAlive: true } && pod.Metadata.Labels?.GetValueOrDefault(RoleLabel) == Primary);
+        return primaries.ToList() is [var only] ? only : null;
+    }
+}
