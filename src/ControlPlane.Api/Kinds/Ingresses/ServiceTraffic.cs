@@ -20,6 +20,9 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
     /// <summary>The Lease annotation: the Unix time, then a line for each Service with its UID and counts.</summary>
     public const string Annotation = "controlplane.dev/ingress-traffic";
 
+    /// <summary>On an app's Service, <c>true</c> has the proxies log every request.</summary>
+    public const string RequestLogAnnotation = "controlplane.dev/request-log";
+
     /// <summary>The positions in a row of counts. The histogram's buckets follow these two.</summary>
     public const int RequestsIndex = 0, ErrorsIndex = 1, FirstBucketIndex = 2;
 
@@ -39,22 +42,19 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
     /// <returns>Null if no proxy publishes its counts.</returns>
     public static ServiceTraffic? Of(string serviceUid, IEnumerable<Lease> leases, DateTimeOffset now)
     {
-        long[]? sum = null;
-        foreach (var lease in leases)
-        {
-            if (!BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name)) continue;
-            if (lease.Metadata.Annotations?.GetValueOrDefault(Annotation)?.Split('\n') is not { } lines) continue;
-            sum ??= new long[RowLength];
+        if (Sum(leases, now, $"{serviceUid} ") is not { } sums) return null;
+        return OfRow(sums.GetValueOrDefault(serviceUid) ?? new long[RowLength]);
+    }
 
-            // The proxy of a lost node leaves its last report behind.
-            if (now.ToUnixTimeSeconds() - CountOf(lines[0]) > Window.TotalSeconds) continue;
-            var row = lines.FirstOrDefault(line => line.StartsWith($"{serviceUid} ", StringComparison.Ordinal)) ?? "";
-            foreach (var (index, count) in row.Split(' ').Skip(1).Take(RowLength).Index()) sum[index] += CountOf(count);
-        }
+    /// <summary>Returns the traffic of every Service that has some, by UID.</summary>
+    public static Dictionary<string, ServiceTraffic> OfAll(IEnumerable<Lease> leases, DateTimeOffset now) =>
+        (Sum(leases, now, "") ?? []).ToDictionary(pair => pair.Key, pair => OfRow(pair.Value));
 
-        if (sum is null) return null;
-        var buckets = sum[FirstBucketIndex..];
-        return new(sum[RequestsIndex], sum[ErrorsIndex], Quantile(buckets, 0.5), Quantile(buckets, 0.95));
+    /// <param name="row">Has <see cref="RowLength"/> counts.</param>
+    public static ServiceTraffic OfRow(long[] row)
+    {
+        var buckets = row[FirstBucketIndex..];
+        return new(row[RequestsIndex], row[ErrorsIndex], Quantile(buckets, 0.5), Quantile(buckets, 0.95));
     }
 
     public static ServiceTraffic? Of(JsonNode? json) => json.Number("requests") is not { } requests ? null
@@ -79,6 +79,28 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
             ("Errors", Errors == 0 ? "0" : string.Create(culture, $"{Errors} ({100.0 * Errors / Requests:0.#}%)")),
             ("Latency", P95Milliseconds is null ? "-" : $"{MedianMilliseconds} ms median, {P95Milliseconds} ms p95"),
         ];
+    }
+
+    private static Dictionary<string, long[]>? Sum(IEnumerable<Lease> leases, DateTimeOffset now, string prefix)
+    {
+        Dictionary<string, long[]>? sums = null;
+        foreach (var lease in leases)
+        {
+            if (!BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name)) continue;
+            if (lease.Metadata.Annotations?.GetValueOrDefault(Annotation)?.Split('\n') is not { } lines) continue;
+            sums ??= [];
+
+            // The proxy of a lost node leaves its last report behind.
+            if (now.ToUnixTimeSeconds() - CountOf(lines[0]) > Window.TotalSeconds) continue;
+            foreach (var line in lines.Skip(1).Where(line => line.StartsWith(prefix, StringComparison.Ordinal)))
+            {
+                var fields = line.Split(' ');
+                if (!sums.TryGetValue(fields[0], out var sum)) sums[fields[0]] = sum = new long[RowLength];
+                foreach (var (index, count) in fields.Skip(1).Take(RowLength).Index()) sum[index] += CountOf(count);
+            }
+        }
+
+        return sums;
     }
 
     private static long CountOf(string text) => uint.TryParse(text, out var count) ? count : 0;
