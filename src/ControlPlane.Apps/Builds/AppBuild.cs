@@ -28,7 +28,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     // cache belongs to the user, which some tools require of $HOME. Few volumes enforce their size, so a cache above $1
     // KiB is emptied. Go makes its own read-only.
     private const string Script = """
-        mkdir -p "$HOME"; cd /app; tar xf - --strip-components=1
+        mkdir -p "$HOME"; mkdir -p -m 700 "$TMPDIR"; cd /app; tar xf - --strip-components=1
         code=0; /bin/sh -ec "$0" >&2 </dev/null || code=$?
         used=$(du -sk "$HOME" 2>/dev/null) || :; used=${used%%[!0-9]*}
         if [ "$1" -gt 0 ] && [ "${used:-0}" -gt "$1" ]; then
@@ -117,7 +117,9 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         container.Remove("envFrom");
         AppVersion.SetItem(container, "env", "HOME", "value", $"/cache/{user}");
         AppVersion.SetItem(container, "env", "GOPATH", "value", $"/cache/{user}/go");
-        AppVersion.SetItem(container, "env", "TMPDIR", "value", "/tmp");
+
+        // Ruby rejects /tmp itself: an emptyDir is writable by all, and has no sticky bit.
+        AppVersion.SetItem(container, "env", "TMPDIR", "value", "/tmp/build");
         AppVersion.SetItem(container, "env", "BASE_IMAGE", "value", app.Image);
         foreach (var name in app.Settings.Build.Config)
         {

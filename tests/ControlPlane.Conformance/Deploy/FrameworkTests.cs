@@ -44,30 +44,41 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 900)]
-    public async Task Rails_serves_its_page_and_precompiled_assets()
+    public async Task Rails_installs_its_gems_and_serves_its_page_and_precompiled_assets()
     {
-        var image = new DebianImage(
-            "ruby", "bundler", "puma", "ruby-rails", "ruby-sqlite3", "ruby-sass-rails", "ruby-jbuilder",
-            "ruby-bootsnap", "tzdata");
+        // The official image has these libraries from buildpack-deps, and no gems but Ruby's own.
+        var image = new DebianImage("ruby", "bundler", "libsqlite3-0", "libxml2", "libxslt1.1", "tzdata");
         await _app.StartAsync();
-        var ruby = await (image with { Variables = [$"BUNDLE_MIRROR__ALL=http://{_app.RegistryAddress}"] })
+        var ruby = await (image with { Variables = [$"BUNDLE_MIRROR__ALL=http://{_app.RegistryAddress}/v2/rubygems/"] })
             .BuildAsync(_app.Scratch);
-        await _app.ShellAsync("""
+
+        // Debian's sassc needs libsass, which the official image lacks.
+        await _app.ShellAsync($"""
             rails new shop --quiet --skip-bundle --skip-javascript --skip-spring --skip-system-test
-            cd shop; bundle install --local --quiet; bin/rails generate controller pages home --no-helper
+            cd shop; sed -i /sass-rails/d Gemfile
+            bundle install --local --quiet; bin/rails generate controller pages home --no-helper
+            ruby '{AppContext.BaseDirectory}/Deploy/pack-gems.rb' ../rubygems >/dev/null
             """);
+        foreach (var file in Directory.GetFiles(_app.Scratch["rubygems"], "*", SearchOption.AllDirectories))
+        {
+            _app.Registry.Add(Path.GetRelativePath(_app.Scratch.DirectoryPath, file), File.ReadAllBytes(file));
+        }
+
         var version = File.ReadAllText(_app.Scratch["shop/.ruby-version"]).Trim().Replace("ruby-", "");
         _app.Registry.Add($"library/ruby:{version}", ruby);
         await _app.RunAsync(0, "app", "config", "set", "-a", "shop", $"SECRET_KEY_BASE={new string('a', 64)}");
         foreach (var color in (string[])["red", "tan"])
         {
             _app.Write("app/views/pages/home.html.erb", $"<%= Rails.env %> in {color}");
-            _app.Write("app/assets/stylesheets/pages.scss", $"$ink: {color}; h1 {{ color: $ink }}");
+            _app.Write("app/assets/stylesheets/pages.css", $"h1 {{ color: {color} }}");
             Assert.Matches("(?s)Detected Rails.*Git ignores: config/master.key", await _app.DeployAsync());
             var page = await _app.FetchAsync("/pages/home");
             Assert.Contains($"production in {color}", page);
             Assert.Matches($"color: ?{color}", await _app.FetchAsync(Regex.Match(page, "/assets/[^\"]+css").Value));
         }
+
+        // The second build took the gem from its cache.
+        Assert.Single(_app.Registry.Requests, path => path.Contains("/gems/railties-"));
     }
 
     [SlowFact(budgetSeconds: 900)]
