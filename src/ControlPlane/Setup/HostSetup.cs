@@ -38,6 +38,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
         _checks = new Preflight(_host, request.IgnoresChecks, terminal);
         await _checks.CheckHostAsync(stop);
+        _host = await new RestoreSteps(_host, terminal).RestoreAsync(request.Restore, stop);
 
         // Before any credential, so that a later run never takes a joining host for the first of a cluster.
         _host.Save();
@@ -63,6 +64,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
         if (_host.MovedFrom is { } former) await MoveServerAsync(admin, former, silent, stop);
         await StartServerAsync(local, stop);
+        await new RestoreSteps(_host, terminal).DeleteLostNodesAsync(local, stop);
 
         // The server that this one joined through may be gone.
         var promotion = isJoining ? membership : new ServerMembership(_host, local, terminal, request.Timeout);

@@ -51,13 +51,14 @@ internal static class SetupCommand
             controlplane setup --join https://10.0.0.1:6443 --token-file token   # each further one
             """) { join, tokenFile, name, address, ignoreChecks, timeout };
         var network = new NetworkOptions(command);
+        var readRestore = RestoreRequest.AddTo(command);
         command.SetAction(async (parsed, stop) =>
         {
             var request = new SetupRequest(
                 CheckJoin(parsed.GetValue(join)), parsed.GetValue(tokenFile), CheckName(parsed.GetValue(name)),
                 parsed.GetValue(address) is { } text ? AgentFlags.Address.Parse(text).ToString() : null,
                 parsed.GetValue(ignoreChecks), timeout.Get(parsed));
-            request = network.Apply(request, parsed);
+            request = network.Apply(request, parsed) with { Restore = readRestore(parsed) };
             using var exclusive = Lock();
             await new HostSetup(request, terminal).RunAsync(stop);
             return ExitCode.Success;

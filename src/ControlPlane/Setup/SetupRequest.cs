@@ -18,6 +18,8 @@ internal sealed record SetupRequest(
 
     private const string StartOver = "To start over, run `controlplane uninstall --delete-data`";
 
+    public RestoreRequest? Restore { get; init; }
+
     public string? PublicAddress { get; init; }
 
     public string? PublicName { get; init; }
@@ -59,7 +61,7 @@ internal sealed record SetupRequest(
         if (saved is null) RequireUnusedHost();
         var choice = new AddressChoice(HostAddresses.All(), terminal);
         if (saved is { HasCredentials: true }) return WithPublicFlags(Continue(saved, token, choice));
-        if (saved is { IsServer: true, IsRegistered: true })
+        if (saved is { IsServer: true, IsRegistered: true, IsRestoring: false })
         {
             throw new UserException($"{SetupState.ServerDirectory} has lost its keys. Restore them. {StartOver}");
         }
@@ -97,6 +99,8 @@ internal sealed record SetupRequest(
             Address = address,
             PublicAddress = saved?.PublicAddress ?? choice.OutsideOf(address),
             ListensPublicly = saved?.ListensPublicly ?? false,
+            Backup = saved?.Backup,
+            IsRestoring = saved?.IsRestoring ?? false,
         });
     }
 

@@ -62,6 +62,16 @@ internal sealed class BlankHosts : IAsyncDisposable
         if (!keepsPrivateLink) await OkAsync(number, "ip link delete eth0");
     }
 
+    /// <summary>Moves a link of this process to the hosts' private switch.</summary>
+    public async Task PlugInAsync(string link)
+    {
+        var plugged = await RunAsync("sh", "-ec", $"""
+            ip link set {link} netns {_switch!.Id}
+            nsenter --net=/proc/{_switch.Id}/ns/net ip link set {link} up master switch
+            """);
+        Assert.True(plugged.ExitCode == 0, $"{plugged}");
+    }
+
     /// <summary>Returns the TCP ports on which a host listens and that another reaches at an address.</summary>
     public async Task<string> ReachablePortsAsync(int number, string address, int from)
     {
@@ -71,6 +81,34 @@ internal sealed class BlankHosts : IAsyncDisposable
               if timeout 2 bash -c ": < /dev/tcp/{address}/$port" 2>&-; then printf '%s ' $port; fi
             done
             """);
+    }
+
+    /// <summary>Returns whether a ping that is wrapped like the tunnel's packets arrives in a pod of host 1.</summary>
+    /// <param name="target">The address of host 1 to which it is sent.</param>
+    /// <param name="node">The node address of host 1.</param>
+    /// <param name="source">The source address of the ping.</param>
+    /// <param name="prefix">What the sending command is appended to.</param>
+    public async Task<bool> EntersTunnelAsync(
+        int host, string target, string node, string pod, string source, string prefix = "")
+    {
+        const string counter = """
+            for network in /var/lib/controlplane/agent/pods/*/network/net; do
+              nsenter --net=$network awk '/^Icmp: [1-9]/ { print $2 }' /proc/net/snmp 2>&- || true
+            done
+            """;
+        var before = await OkAsync(1, counter);
+        await OkAsync(host, $"""
+            {prefix} /usr/bin/python3 - <<END
+            from socket import *
+            addresses = inet_aton('{source}') + inet_aton('{pod}')
+            start = bytes.fromhex('4500001c000000004001')
+            checksum = (-int.from_bytes(start + addresses, 'big') % 0xffff).to_bytes(2, 'big')
+            frame = bytes.fromhex('080000000000f4000a59') + inet_aton('{node}') + bytes.fromhex('0a59010101010800')
+            packet = frame + start + checksum + addresses + bytes.fromhex('0800f7ff00000000')
+            socket(AF_INET, SOCK_DGRAM).sendto(packet, ('{target}', 4789))
+            END
+            """);
+        return before != await OkAsync(1, counter);
     }
 
     /// <summary>Runs a script as root on a host, and returns all its output.</summary>
@@ -91,6 +129,13 @@ internal sealed class BlankHosts : IAsyncDisposable
 
     /// <summary>Returns the path at which this process reaches an absolute path of a host.</summary>
     public string PathOn(int number, string path) => $"/proc/{_hosts[number - 1].Id}/root{path}";
+
+    /// <summary>Ends a host for good, with its processes and its files.</summary>
+    public async Task DestroyAsync(int number)
+    {
+        _hosts[number - 1].KillTree();
+        await _hosts[number - 1].WaitForExitAsync(Timeout);
+    }
 
     public async Task<string> LogsAsync() => string.Concat(await Task.WhenAll(_hosts.Select(
         async (_, index) => $"host-{index + 1}:\n{(await OnAsync(index + 1, "tail -n 25 /var/log/*.log")).Output}")));

@@ -52,7 +52,7 @@ public sealed class HostAddressTests(ITestOutputHelper output) : RentedHosts(out
         await AssertIngressAtAsync(Public);
         await UntilAsync(laptop, $"curl -sm 5 -H 'Host: web.test' {Public}", Marker);
         Assert.Equal("80 443 6443 7000 ", await Hosts.ReachablePortsAsync(1, Public, laptop));
-        Assert.False(await EntersTunnelAsync(laptop, Public, "10.0.0.1", first, second));
+        Assert.False(await Hosts.EntersTunnelAsync(laptop, Public, "10.0.0.1", first, second));
 
         await MoveAsync(2);
         await UntilAsync(1, InPod(Fetch(second)), Marker);

@@ -16,7 +16,7 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
     {
         await StartAsync();
         Assert.False(await IsReadableAsync());
-        Assert.False(await EntersTunnelAsync(Laptop, Public, Public, _first, _second));
+        Assert.False(await Hosts.EntersTunnelAsync(Laptop, Public, Public, _first, _second));
         Assert.Equal("6443 7000 ", await Hosts.ReachablePortsAsync(1, Public, Laptop));
         await AddUserAsync(Laptop);
         Assert.Contains("web-2", await Hosts.OkAsync(Laptop, $"{Alice} get pods"));
@@ -44,7 +44,7 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
         await StartAsync();
         await SwitchAsync("none");
         Assert.True(await IsReadableAsync());
-        Assert.False(await EntersTunnelAsync(Laptop, Public, Public, _first, _second));
+        Assert.False(await Hosts.EntersTunnelAsync(Laptop, Public, Public, _first, _second));
         await SwitchAsync("wireguard");
         Assert.False(await IsReadableAsync());
 
@@ -107,14 +107,5 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
         return capture.Contains(Marker);
     }
 
-    /// <summary>Returns the packets on the public link while one pod fetches the other's page.</summary>
-    private Task<string> CaptureAsync() => Hosts.OkAsync(2, $"""
-        : > capture
-        tcpdump -i wan0 -nAl --immediate-mode ip and not port 6443 >> capture 2>&1 &
-        until grep -q listening capture; do sleep 0.1; done
-        ({InPod(Fetch(_first))}) > page
-        bash -c 'echo end-of-capture > /dev/udp/{Public}/9'
-        until grep -q end-of-capture capture; do sleep 0.1; done
-        kill $!; cat capture
-        """);
+    private Task<string> CaptureAsync() => CaptureFetchAsync(2, "wan0", Public, _first);
 }

@@ -19,7 +19,7 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
 
     private protected BlankHosts Hosts { get; } = new();
 
-    private FakeRegistry Hub { get; } = new();
+    private protected FakeRegistry Hub { get; } = new();
 
     public async ValueTask DisposeAsync()
     {
@@ -37,17 +37,18 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
     protected static string InPod(string command) =>
         $"nsenter --net=$(ls /var/lib/controlplane/agent/pods/*/network/net) {command}";
 
-    /// <summary>Lets the first two hosts pull busybox. Call it before their setup.</summary>
-    protected async Task ServeImagesAsync()
+    /// <summary>Lets the first hosts pull busybox. Call it before their setup.</summary>
+    protected async Task ServeImagesAsync(int hostCount = 2)
     {
         Hub.Add("library/busybox", BusyBoxImage.Build());
         var (registry, mirror) = await Hub.ServeAsync();
         var relays = new LoopbackRelays(Hosts);
         _services.Push(registry);
         _services.Push(relays);
-        await relays.ShareAsync(new Uri($"http://{mirror}").Port, 1, 2);
+        int[] hosts = [.. Enumerable.Range(1, hostCount)];
+        await relays.ShareAsync(new Uri($"http://{mirror}").Port, hosts);
         var setting = $"echo CONTROLPLANE_REGISTRIES=docker.io=http://{mirror} > /etc/default/controlplane-agent";
-        await Task.WhenAll(Hosts.OkAsync(1, setting), Hosts.OkAsync(2, setting));
+        await Task.WhenAll(hosts.Select(host => Hosts.OkAsync(host, setting)));
     }
 
     protected Task<string> AdminAsync(string script) => Hosts.OkAsync(1, Admin + script);
@@ -68,27 +69,43 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
         Eventually.BecomesAsync(() => Hosts.OkAsync(host, $"set +e\n{script}\ntrue"),
             printed => Regex.IsMatch(printed, pattern), timeout ?? Timeout);
 
-    /// <summary>Starts a pod that serves <see cref="Marker"/>, and returns its address.</summary>
-    protected async Task<string> StartPodAsync(int host)
-    {
-        await ApplyAsync($$"""
+    /// <summary>Creates a pod that serves <see cref="Marker"/>.</summary>
+    protected Task<string> CreatePodAsync(string name, string node, string image) =>
+        ApplyAsync($$"""
             apiVersion: v1
             kind: Pod
-            metadata: {name: web-{{host}}, labels: {app: web} }
+            metadata: {name: {{name}}, labels: {app: web} }
             spec:
-              nodeName: host-{{host}}
+              nodeName: {{node}}
               tolerations: [{operator: Exists}]
               terminationGracePeriodSeconds: 1
               containers:
               - name: web
-                image: busybox
+                image: {{image}}
                 command: [sh, -c, 'echo {{Marker}} > index.html; exec busybox httpd -f -p 8080']
             """);
+
+    /// <summary>Starts such a pod on a host, and returns its address.</summary>
+    protected async Task<string> StartPodAsync(int host)
+    {
+        await CreatePodAsync($"web-{host}", $"host-{host}", "busybox");
         var row = await UntilAsync(1, $"{Admin}controlplane get pod web-{host} -o wide", @"Running.*10\.244\.");
         var address = Regex.Match(row, @"10\.244\.\d+\.\d+").Value;
         await UntilAsync(host, Fetch(address), Marker);
         return address;
     }
+
+    /// <summary>Returns the packets on a link while the host's pod fetches another's page into <c>page</c>.</summary>
+    /// <param name="peer">The address of another host on that link.</param>
+    protected Task<string> CaptureFetchAsync(int host, string link, string peer, string pod) => Hosts.OkAsync(host, $"""
+        : > capture
+        tcpdump -i {link} -nAl --immediate-mode ip and not port 6443 >> capture 2>&1 &
+        until grep -q listening capture; do sleep 0.1; done
+        ({InPod(Fetch(pod))}) > page
+        bash -c 'echo end-of-capture > /dev/udp/{peer}/9'
+        until grep -q end-of-capture capture; do sleep 0.1; done
+        kill $!; cat capture
+        """);
 
     /// <summary>Starts the ingress proxy, and waits until the Ingress has an address.</summary>
     protected async Task AssertIngressAtAsync(string address)
@@ -117,28 +134,4 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
 
     protected Task<string> DenyIngressAsync() =>
         ApplyAsync("{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {}}");
-
-    /// <summary>Returns whether a ping that is wrapped like the tunnel's packets arrives in host 1's pod.</summary>
-    /// <param name="target">The address of host 1 to which it is sent.</param>
-    /// <param name="node">The node address of host 1.</param>
-    /// <param name="source">The source address of the ping.</param>
-    /// <param name="prefix">What the sending command is appended to.</param>
-    protected async Task<bool> EntersTunnelAsync(
-        int host, string target, string node, string pod, string source, string prefix = "")
-    {
-        var counter = InPod("awk '/^Icmp: [0-9]/ { print $2 }' /proc/net/snmp");
-        var before = await Hosts.OkAsync(1, counter);
-        await Hosts.OkAsync(host, $"""
-            {prefix} /usr/bin/python3 - <<END
-            from socket import *
-            addresses = inet_aton('{source}') + inet_aton('{pod}')
-            start = bytes.fromhex('4500001c000000004001')
-            checksum = (-int.from_bytes(start + addresses, 'big') % 0xffff).to_bytes(2, 'big')
-            frame = bytes.fromhex('080000000000f4000a59') + inet_aton('{node}') + bytes.fromhex('0a59010101010800')
-            packet = frame + start + checksum + addresses + bytes.fromhex('0800f7ff00000000')
-            socket(AF_INET, SOCK_DGRAM).sendto(packet, ('{target}', 4789))
-            END
-            """);
-        return before != await Hosts.OkAsync(1, counter);
-    }
 }

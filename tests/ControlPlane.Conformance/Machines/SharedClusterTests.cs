@@ -73,8 +73,19 @@ public sealed class SharedClusterTests : IAsyncDisposable
             () => RunAsync("kubectl get crd -o name"), kinds => kinds.Contains("websites.example.dev"), Timeout);
         Assert.Contains("https://10.0.0.1:8443/#", await RunAsync(_blocks.Dequeue()));
         Assert.Contains("<html", await RunAsync("curl -sfk https://10.0.0.1:8443/"));
-        Assert.Equal("80 443 ", await _hosts.ReachablePortsAsync(1, "198.51.100.1", from: 4));
+        await AssertClosedAsync(outsider: 4);
         Assert.Empty(_blocks);
+    }
+
+    private async Task AssertClosedAsync(int outsider)
+    {
+        const string inside = "10.0.0.1", outside = "198.51.100.1";
+        Assert.Equal("80 443 ", await _hosts.ReachablePortsAsync(1, outside, outsider));
+        var pods = await RunAsync("kubectl get pods -o wide");
+        Assert.True(await _hosts.EntersTunnelAsync(2, inside, inside, PodOn(1), PodOn(2)));
+        Assert.False(await _hosts.EntersTunnelAsync(outsider, outside, inside, PodOn(1), PodOn(2)));
+
+        string PodOn(int host) => Regex.Match(pods, $@"shop-web.* ([\d.]+) +host-{host}").Groups[1].Value;
     }
 
     private async Task SetUpAsync(string mirror)

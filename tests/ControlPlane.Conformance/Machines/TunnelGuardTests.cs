@@ -38,16 +38,16 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
 
     private async Task AssertGuardedAsync()
     {
-        Assert.True(await EntersTunnelAsync(2, Node, Node, _first, _second));
+        Assert.True(await Hosts.EntersTunnelAsync(2, Node, Node, _first, _second));
         foreach (var source in (string[])[_second, Unassigned, "198.51.100.3"])
         {
-            Assert.False(await EntersTunnelAsync(3, Public, Node, _first, source));
-            Assert.False(await EntersTunnelAsync(3, Node, Node, _first, source));
+            Assert.False(await Hosts.EntersTunnelAsync(3, Public, Node, _first, source));
+            Assert.False(await Hosts.EntersTunnelAsync(3, Node, Node, _first, source));
         }
 
-        Assert.False(await EntersTunnelAsync(2, Public, Node, _first, _second));
-        Assert.False(await EntersTunnelAsync(2, Node, Node, _first, _second, InPod("")));
-        Assert.False(await EntersTunnelAsync(1, Node, Node, _first, _second, InPod("")));
+        Assert.False(await Hosts.EntersTunnelAsync(2, Public, Node, _first, _second));
+        Assert.False(await Hosts.EntersTunnelAsync(2, Node, Node, _first, _second, InPod("")));
+        Assert.False(await Hosts.EntersTunnelAsync(1, Node, Node, _first, _second, InPod("")));
     }
 
     private async Task AssertPrivateAsync()
@@ -107,7 +107,7 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
 
         // After a rollback, the agent adds a route to a new node, and may leave the table as it is.
         await Hosts.OkAsync(1, "ip route add 10.244.200.0/24 via 10.244.200.0 dev controlplane0 onlink proto static");
-        Assert.True(await EntersTunnelAsync(3, Node, Node, _first, Unassigned));
+        Assert.True(await Hosts.EntersTunnelAsync(3, Node, Node, _first, Unassigned));
         await Hosts.OkAsync(1, $"systemctl start {Agent}");
         await DenyIngressAsync();
         await UntilAsync(2, InPod(Fetch(_first)), Unreachable);

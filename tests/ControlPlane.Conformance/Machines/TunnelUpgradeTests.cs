@@ -23,18 +23,18 @@ public sealed class TunnelUpgradeTests(ITestOutputHelper output) : RentedHosts(o
         var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_7fefa6d0");
         Assert.SkipWhen(released is null, "RELEASE_BINARY_7fefa6d0 is not set; run .ci/long hosts");
         await StartAsync(released);
-        Assert.True(await EntersTunnelAsync(Outsider, Public, Node, _first, _second));
+        Assert.True(await Hosts.EntersTunnelAsync(Outsider, Public, Node, _first, _second));
 
         Assert.InRange(await MeasurePauseAsync(1, () => UpgradeAsync(1, alias: "10.0.0.2")), 0, 8);
         Assert.InRange(await MeasurePauseAsync(2, () => UpgradeAsync(2, alias: Public)), 0, 8);
-        Assert.False(await EntersTunnelAsync(Outsider, Public, Node, _first, _second));
-        Assert.False(await EntersTunnelAsync(Outsider, Node, Node, _first, _second));
+        Assert.False(await Hosts.EntersTunnelAsync(Outsider, Public, Node, _first, _second));
+        Assert.False(await Hosts.EntersTunnelAsync(Outsider, Node, Node, _first, _second));
         await ChangeBothSourcesAsync();
 
         Assert.InRange(await MeasurePauseAsync(2, () => Hosts.OkAsync(2, "controlplane setup")), 0, 1);
         Assert.InRange(await MeasurePauseAsync(1, () => Hosts.OkAsync(1, "controlplane setup")), 0, 1);
         await UntilAsync(1, "nft list ruleset | grep -c tunnel-guard", "(?m)^0$");
-        Assert.True(await EntersTunnelAsync(Outsider, Public, Node, _first, _second));
+        Assert.True(await Hosts.EntersTunnelAsync(Outsider, Public, Node, _first, _second));
     }
 
     private async Task StartAsync(string released)

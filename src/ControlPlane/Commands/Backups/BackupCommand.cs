@@ -1,11 +1,9 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Quantities;
-using ControlPlane.ApiServer.Images;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
-using ControlPlane.Server.Security;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -123,87 +121,10 @@ internal static class BackupCommand
         var options = RestoreOptions.AddTo(restore);
         restore.SetAction(async (parsed, stop) =>
         {
-            var target = options.Read(parsed);
-            var keys = AgeKeys.ReadFile("--identity", parsed.GetValue(identity)!);
-            string[] parts = [BackupArchive.Registry, BackupArchive.Pki];
-            if (parts.Select(part => Path.Combine(target.Data, part)).FirstOrDefault(Path.Exists) is { } existing)
-            {
-                throw new UserException($"{existing} exists: a restore never overwrites data; use another --data");
-            }
-
-            var staging = Path.Combine(target.IsDryRun ? Path.GetTempPath() : target.Data, $"restore-{Guid.NewGuid()}");
-            AtomicFile.CreateDirectory(staging);
-            try
-            {
-                await ExtractAsync(parsed.GetValue(source)!, keys, staging, terminal, stop);
-                var hosts = target.Members.Select(member => member.Address[..member.Address.LastIndexOf(':')])
-                    .Distinct().ToList();
-                var pki = PkiDirectory.OpenOrCreate(
-                    staging, [.. hosts.Select(host => host.Trim('[', ']'))], TimeProvider.System);
-                SnapshotCommand.Restore(Path.Combine(staging, BackupArchive.Snapshot), target, terminal, () =>
-                {
-                    foreach (var part in parts.Where(part => Directory.Exists(Path.Combine(staging, part))))
-                    {
-                        AtomicFile.PublishDirectory(Path.Combine(staging, part), Path.Combine(target.Data, part));
-                    }
-
-                    var kubeconfig = Path.GetFullPath(Path.Combine(target.Data, "kubeconfig"));
-                    AdminKubeConfig.Write(
-                        kubeconfig, [.. hosts.Select(host => new Uri($"https://{host}:{parsed.GetValue(port)}"))], pki);
-                    terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
-                });
-                return ReportImages(staging, target, terminal);
-            }
-            finally
-            {
-                Directory.Delete(staging, recursive: true);
-            }
+            var restoration = new BackupRestore(options.Read(parsed), parsed.GetValue(port), terminal);
+            await restoration.RunAsync(parsed.GetValue(source)!, parsed.GetValue(identity)!, stop);
+            return ExitCode.Success;
         });
         return restore;
-    }
-
-    // Incomplete images fail a verification, but must not prevent the recovery of everything else.
-    private static int ReportImages(string staging, RestoreTarget target, Terminal terminal)
-    {
-        var registry = Path.Combine(target.IsDryRun ? staging : target.Data, BackupArchive.Registry);
-        if (ImageRegistry.IncompleteImagesOf(Path.Combine(staging, BackupArchive.Snapshot), registry) is { } images)
-        {
-            var problem = $"the backup has missing or corrupt blobs of {images}; push these images again after the "
-                + "restore, or use an older backup";
-            terminal.Error.WriteLine(target.IsDryRun ? throw new UserException(problem) : $"warning: {problem}");
-        }
-
-        return ExitCode.Success;
-    }
-
-    private static async Task ExtractAsync(
-        string source, List<byte[]> keys, string directory, Terminal terminal, CancellationToken stop)
-    {
-        var name = Path.GetFileName(source);
-        if (name.Length == 0 || Directory.Exists(source))
-        {
-            throw new InputException($"specify one of the backups that `controlplane backup list {source}` shows");
-        }
-
-        using var storage = new BackupLocation(name == source ? "." : source[..^name.Length]).Open();
-        var (content, sizeBytes) = await storage.ReadAsync(name, stop);
-        var doneBytes = 0L;
-        try
-        {
-            await ProgressIndicator.ShowAsync(terminal, "reading", ReadAsync(), bytes: () => (doneBytes, sizeBytes));
-        }
-        catch (InvalidDataException unusable)
-        {
-            throw new UserException($"cannot restore {source}: {unusable.Message}");
-        }
-
-        async Task<long> ReadAsync()
-        {
-            await using var owned = content;
-            await StreamPipe.CountAsync(content, bytes => doneBytes = bytes, encrypted => StreamPipe.RunAsync(
-                plain => AgeFile.DecryptAsync(encrypted, plain, keys, "--identity", stop),
-                plain => BackupArchive.ExtractAsync(plain, directory, stop)), stop);
-            return doneBytes;
-        }
     }
 }

@@ -12,6 +12,9 @@ internal sealed record RestoreTarget(
     public string Store => Path.Combine(Data, "store");
 
     public bool HoldsSchedules { get; init; }
+
+    /// <summary>Whether to omit the advice on how to start the server.</summary>
+    public bool IsStartedByCaller { get; init; }
 }
 
 /// <summary>The options shared by <c>snapshot restore</c> and <c>backup restore</c>.</summary>

@@ -124,6 +124,7 @@ internal static class SnapshotCommand
 
         restoreFiles?.Invoke();
         plan.Execute(target.Store);
+        if (target.IsStartedByCaller) return;
         terminal.Out.WriteLine($"restored to {target.Store}; start it with `controlplane server --name {target.Name} "
             + $"--data {target.Data} …` once every listed server has been restored");
     }

@@ -43,6 +43,12 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     /// <summary>A server's last address, until the cluster has recorded the new one. Else null.</summary>
     public string? MovedFrom { get; init; }
 
+    /// <summary>The backup from which this host has created its cluster, or null.</summary>
+    public string? Backup { get; init; }
+
+    /// <summary>Whether the server's directory may hold only a part of <see cref="Backup"/>.</summary>
+    public bool IsRestoring { get; init; }
+
     /// <summary>Whether the node was labeled. That happens once, so that an administrator can undo it.</summary>
     public bool HasIngressLabel { get; init; }
 
@@ -84,6 +90,8 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
                 PublicAddress = json.TextOrNull("publicAddress"),
                 ListensPublicly = json.Flag("listensPublicly") == true,
                 MovedFrom = json.TextOrNull("movedFrom"),
+                Backup = json.TextOrNull("backup"),
+                IsRestoring = json.Flag("isRestoring") == true,
                 HasIngressLabel = json.Flag("hasIngressLabel") == true,
                 IngressOutdatedSince = json?["ingressOutdatedSince"]?.GetValue<DateTimeOffset>(),
                 Server = StartedUnit.Parse(json.Object("server")),
@@ -127,6 +135,8 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
             ["publicAddress"] = PublicAddress,
             ["listensPublicly"] = ListensPublicly,
             ["movedFrom"] = MovedFrom,
+            ["backup"] = Backup,
+            ["isRestoring"] = IsRestoring,
             ["hasIngressLabel"] = HasIngressLabel,
             ["ingressOutdatedSince"] = IngressOutdatedSince,
             ["server"] = Server?.ToJson(),

@@ -1,0 +1,35 @@
+using System.CommandLine;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Setup;
+
+/// <summary>The flags of <c>setup --restore</c>.</summary>
+internal sealed record RestoreRequest(string Backup, string Identity, bool HoldsSchedules)
+{
+    /// <summary>Adds the flags, and returns their reader, which returns null without them.</summary>
+    public static Func<ParseResult, RestoreRequest?> AddTo(Command command)
+    {
+        var backup = new Option<string?>("--restore")
+        {
+            Description = "Create the cluster from this file or S3 URL of `backup list`. The old servers must be off.",
+            HelpName = "BACKUP",
+        };
+        var identity = new Option<string?>("--identity")
+        {
+            Description = "File with the private key for --restore.",
+            HelpName = "FILE",
+        };
+        var hold = new Option<bool>("--hold-schedules")
+        {
+            Description = "After --restore, start no CronJob, Workflow or step until you release them.",
+        };
+        foreach (var option in (Option[])[backup, identity, hold]) command.Add(option);
+        return parsed => (parsed.GetValue(backup), parsed.GetValue(identity), parsed.GetValue(hold)) switch
+        {
+            (null, null, false) => null,
+            (null or "", _, _) => throw new InputException("--restore must name a file of `controlplane backup list`"),
+            (_, null, _) => throw new InputException("--restore needs --identity FILE, the key from `backup keygen`"),
+            ({ } file, { } key, var holds) => new RestoreRequest(file, key, holds),
+        };
+    }
+}
