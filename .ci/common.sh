@@ -9,7 +9,7 @@ install_tools() { .ci/install "$tools"; }
 use_tools() {
   export KUBE_BIN=${KUBE_BIN:-$tools/kubernetes/bin} PATH=$PATH:$tools/kubectl:$tools/linters/bin
   export PATH=$PATH:$tools/oauth2-proxy/bin
-  export CONTROLPLANE_TEST_PACKAGES=$tools/nuget
+  export CONTROLPLANE_TEST_PACKAGES=$tools/nuget CONTROLPLANE_TEST_PATRONI=$tools/patroni
 }
 
 native_inputs_hash() {
