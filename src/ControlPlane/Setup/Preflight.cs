@@ -21,8 +21,11 @@ namespace ControlPlane.Setup;
 /// </summary>
 internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal terminal)
 {
-    // Both agents first have to see the other's Node, and WireGuard repeats a handshake after five seconds.
+    // Both agents first have to see the other's Node.
     private static readonly TimeSpan TunnelTimeout = TimeSpan.FromSeconds(15);
+
+    // The agent also loads a module and publishes its key, and a handshake is repeated only after five seconds.
+    private static readonly TimeSpan WireGuardTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Runs the checks of <c>doctor --host</c>, and of the firewall's ports. Needs no cluster.</summary>
@@ -63,7 +66,9 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
         var nodes = await cluster.Client.ListAsync<Node>(new ListQuery(LabelSelector: Node.ServerLabel), stop);
         var silent = nodes.FindAll(node => node is { IsReady: true, Spec.PodCIDR: not null }
             && node.Metadata.Name != host.Name);
-        await Poll.UntilAsync(PingAsync, PollInterval, TunnelTimeout, TimeProvider.System, stop);
+        var hasKeys = silent.Exists(one => one.Metadata.Annotations?.ContainsKey(PodEncryption.KeyAnnotation) == true);
+        var timeout = hasKeys ? WireGuardTimeout : TunnelTimeout;
+        await Poll.UntilAsync(PingAsync, PollInterval, timeout, TimeProvider.System, stop);
         if (silent.Count == 0) return;
         var names = string.Join(", ", silent.Select(node => node.Metadata.Name));
         Report([new(DoctorCheck.Network, true, $"this node does not reach {names} on the pod network",

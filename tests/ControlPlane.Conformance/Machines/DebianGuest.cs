@@ -35,10 +35,13 @@ internal sealed class DebianGuest : IAsyncDisposable
         "-o", "KexAlgorithms=curve25519-sha256", "-o", "ServerAliveInterval=30",
     ];
 
-    public async Task StartAsync()
+    /// <param name="tap">The name of a TAP device to create, behind which the guest is 10.0.0.9.</param>
+    public async Task StartAsync(string? tap = null)
     {
         Assert.SkipWhen(_image is null, "the guest's disk is missing; run .ci/long guest");
         var forwards = _ports.Zip([22, 80, 6443], (outer, inner) => $"hostfwd=tcp:127.0.0.1:{outer}-{Address}:{inner}");
+        string[] thirdLink = tap is null ? []
+            : ["-nic", $"tap,model=virtio-net-pci,ifname={tap},script=no,downscript=no"];
         _qemu = BinaryProcess.Start("qemu-system-x86_64", Scratch.DirectoryPath, null,
         [
             "-cpu", "max", "-smp", "2", "-m", "3G", "-nographic", "-snapshot",
@@ -47,6 +50,7 @@ internal sealed class DebianGuest : IAsyncDisposable
             "-drive", $"file={_image}/disk,format=raw,if=virtio",
             "-nic", "user,model=virtio-net-pci,restrict=on,net=192.168.50.0/24,host=192.168.50.1,dns=192.168.50.3",
             "-nic", $"user,model=virtio-net-pci,restrict=on,{string.Join(',', forwards)}",
+            .. thirdLink,
         ]);
         await UntilBootedAsync(earlierBootId: "");
     }

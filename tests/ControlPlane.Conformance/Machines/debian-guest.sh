@@ -3,7 +3,7 @@
 cd "$1"
 mmdebstrap --quiet --variant=minbase \
   --include=linux-image-cloud-amd64,systemd,systemd-sysv,systemd-resolved,udev,dbus,kmod,openssh-server \
-  --include=ufw,nftables,iproute2,procps,curl,dnsmasq-base bookworm root
+  --include=ufw,nftables,iproute2,procps,curl,dnsmasq-base,wireguard-tools bookworm root
 
 echo guest > root/etc/hostname
 echo '/dev/vda / ext4 defaults 0 1' > root/etc/fstab
@@ -15,6 +15,8 @@ cp key.pub root/root/.ssh/authorized_keys
 printf '[Match]\nName=eth0\n[Network]\nAddress=192.168.50.2/24\n' > root/etc/systemd/network/private.network
 printf '[Match]\nName=eth1\n[Network]\nAddress=10.0.2.15/24\nGateway=10.0.2.2\nDNS=192.168.50.2\n' \
   > root/etc/systemd/network/uplink.network
+# The third exists only beside other hosts.
+printf '[Match]\nName=eth2\n[Network]\nAddress=10.0.0.9/24\n' > root/etc/systemd/network/hosts.network
 ln -sf /run/systemd/resolve/stub-resolv.conf root/etc/resolv.conf
 cat > root/etc/systemd/system/upstream-dns.service <<END
 [Service]
