@@ -1,0 +1,130 @@
+namespace ControlPlane.Conformance.Machines;
+
+/// <summary>Causes each fault of the page for a bad day, and runs the page's commands.</summary>
+[Trait("Suite", "Long")]
+[Trait("Part", "recovery")]
+public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/recovery.md")
+{
+    private static readonly TimeSpan ArchiveTimeout = TimeSpan.FromMinutes(4);
+
+    [SlowFact(budgetSeconds: 1200)]
+    public async Task An_app_keeps_its_data_while_a_host_is_down_gone_or_full_and_without_a_majority()
+    {
+        await StartAsync(serverCount: 3);
+        await WaitForArchiveAsync();
+
+        var down = BlocksOf("A host is down", 2);
+        await Hosts.OkAsync(3, "ip link set eth0 down");
+        await UntilAsync(1, Admin + down[0], "host-3 .*unreachable");
+        await UntilServingAsync("good");
+        await Hosts.OkAsync(3, "ip link set eth0 up; ip route replace default dev eth0");
+        Assert.Contains("Ready: host-3", await Hosts.OkAsync(3, down[1]));
+        await AssertDataAsync();
+
+        await ReplaceHostAsync();
+        await FillDiskAsync();
+
+        await Task.WhenAll(Hosts.DestroyAsync(2), Hosts.DestroyAsync(4));
+        await RunAsync(BlocksOf("Most servers are gone", 1)[0]);
+        await RunAsync("controlplane app config set -a shop PAGE=alone");
+        await UntilServingAsync("alone");
+        await AssertDataAsync();
+    }
+
+    [SlowFact(budgetSeconds: 1200)]
+    public async Task An_app_recovers_from_a_bad_release_deleted_data_leaks_and_the_loss_of_everything()
+    {
+        await StartAsync(serverCount: 1);
+        await RunAsync("controlplane app config set -a shop PAGE=broken");
+        await UntilServingAsync("broken");
+        await RunAsync(BlocksOf("A release is broken", 1)[0]);
+        await UntilServingAsync("good");
+
+        var time = await RunAsync($"""
+            sleep 1; date -u +%FT%TZ; sleep 1
+            {Sql} 'delete from orders' > /dev/null; {InWorker} 'rm /uploads/photo'
+            """);
+        await WaitForArchiveAsync();
+        var deleted = BlocksOf("Data was deleted", 2);
+        await RunAsync(deleted[0].Replace("2030-01-31T14:05:00Z", time.Trim()));
+        await RunAsync(deleted[1]);
+        await AssertDataAsync();
+
+        await ReplaceCredentialsAsync();
+        await WaitForArchiveAsync();
+        await RestoreEverythingAsync();
+    }
+
+    private async Task ReplaceHostAsync()
+    {
+        var gone = BlocksOf("A host is gone", 4);
+        await Hosts.DestroyAsync(3);
+        await RunAsync(gone[0]);
+        await UntilAsync(1, BlocksOf("Recover from a bad day", 1)[0], @"shop\.volume-uploads.*host-3");
+        await RunAsync(gone[1]);
+        await AssertDataAsync();
+
+        await RunAsync(gone[2]);
+        Copy("token", to: 4);
+        Assert.Contains("Promoted host-3", await Hosts.OkAsync(4, $"hostname host-3; {gone[3]}"));
+    }
+
+    private async Task FillDiskAsync()
+    {
+        var full = BlocksOf("The disk is full", 2);
+        await Hosts.OkAsync(2, """
+            mount -o remount,size=$(($(df -m --output=used /var/lib | tail -1) + 20))m /var/lib
+            ! cat /dev/zero > /var/lib/ballast
+            """);
+        Assert.Contains("agent/images", await Hosts.OkAsync(2, full[0]));
+        await UntilAsync(1, $"{Admin}kubectl describe node host-2", "DiskPressure +True");
+        await RunAsync(full[1]);
+        await AssertDataAsync();
+        await Hosts.OkAsync(2, "mount -o remount,size=10g /var/lib");
+        await RunAsync("kubectl create namespace written-later");
+        await UntilAsync(2, $"{Admin}kubectl get namespaces", "written-later");
+    }
+
+    private async Task ReplaceCredentialsAsync()
+    {
+        var leaked = BlocksOf("A credential leaked", 3);
+        var list = await RunAsync("""
+            controlplane user add alice --role edit --namespace default; cp alice.kubeconfig leaked-0
+            controlplane app credential -a shop > leaked-1
+            cp $KUBECONFIG leaked-2
+            controlplane app credential -a shop --list
+            """);
+        var id = list.Trim().Split('\n')[^1].Split(' ')[0];
+        string[] successors = ["alice.kubeconfig", "ci.kubeconfig", "$KUBECONFIG"];
+        foreach (var (index, block) in leaked.Index())
+        {
+            var use = $"controlplane get pods --kubeconfig leaked-{index}";
+            await RunAsync(use);
+            await RunAsync(block.Replace(" ID", $" {id}").Replace("keys retire", "keys retire --grace 10s"));
+            await Hosts.FailsAsync(1, use);
+            Assert.Contains("shop-web", await RunAsync($"controlplane get pods --kubeconfig {successors[index]}"));
+        }
+    }
+
+    private async Task RestoreEverythingAsync()
+    {
+        var everything = BlocksOf("Everything is gone", 2);
+        Copy("new.key", to: 2);
+        await Hosts.DestroyAsync(1);
+        AdminHost = 2;
+        await RunAsync($"hostname host-1; mv new.key backup.key\n{everything[0].Replace("/mnt/backups", Backups)}");
+        await RunAsync(everything[1]);
+        await AssertDataAsync();
+        await UntilServingAsync("good");
+    }
+
+    // The archiver has finished the segment once it is in the outbox, and the leader empties that every minute.
+    private async Task WaitForArchiveAsync()
+    {
+        var segment = await RunAsync($"{Sql} 'select pg_walfile_name(pg_switch_wal())' -U controlplane");
+        var isArchived = $"select last_archived_wal >= '{segment.Trim()}' from pg_stat_archiver";
+        await UntilAsync(1, $"{Admin}{Sql} \"{isArchived}\"", "^t");
+        var waiting = $"find /data -name '{segment.Trim()}.gz'; echo shipped";
+        await UntilAsync(1, $"{Admin}kubectl exec shop-postgres-0 -- sh -c \"{waiting}\"", "^shipped", ArchiveTimeout);
+    }
+}
