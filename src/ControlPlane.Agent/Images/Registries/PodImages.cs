@@ -37,9 +37,31 @@ internal sealed class PodImages(
     // One entry per waiting container. Calls for the same pod are never concurrent.
     private readonly ConcurrentDictionary<ContainerKey, Attempt> _attempts = new();
 
+    // The run for which each container last got its image.
+    private readonly ConcurrentDictionary<ContainerKey, (int Run, string? Image)> _provided = new();
+
     // Canceled pulls that may still be running.
     private readonly List<Task> _abandoned = [];
     private readonly CancellationTokenSource _stopping = new();
+
+    /// <summary>
+    /// Like <see cref="FindAsync"/>, but pulls and records events only once for a run. A start is repeated several
+    /// times a second while it waits for a volume or a device.
+    /// </summary>
+    public async Task<StoredImage> FindForRunAsync(Pod pod, int container, int run, string hint = "")
+    {
+        var key = new ContainerKey(pod.Metadata.Uid, container);
+        var text = pod.Spec.ContainerAt(container).Image;
+        if (_provided.TryGetValue(key, out var last) && last == (run, text)
+            && await images.FindAsync(ImageReference.Parse(text!), _stopping.Token) is { } known)
+        {
+            return known;
+        }
+
+        var image = await FindAsync(pod, container, hint);
+        _provided[key] = (run, text);
+        return image;
+    }
 
     /// <summary>Returns the image to start a container from.</summary>
     /// <param name="hint">A hint to append to failure messages, or empty.</param>
@@ -104,6 +126,7 @@ internal sealed class PodImages(
     public void Forget(Pod pod)
     {
         foreach (var key in _attempts.Keys.Where(key => key.Uid == pod.Metadata.Uid)) Abandon(key);
+        foreach (var key in _provided.Keys.Where(key => key.Uid == pod.Metadata.Uid)) _provided.TryRemove(key, out _);
     }
 
     public async ValueTask DisposeAsync()

@@ -87,7 +87,7 @@ internal sealed class OciRuntime : IHostRuntime
         try
         {
             directory.Create();
-            var image = await _images.FindAsync(pod, container);
+            var image = await _images.FindForRunAsync(pod, container, attempt);
             if (attempt == 0 && pod.Spec.HostNetwork != true)
             {
                 await _network.Policies.WaitUntilKnownAsync(cancellationToken);

@@ -35,7 +35,7 @@ internal sealed class NativeContainers(
     /// <summary>Returns a container's image, or null if it runs as a host process.</summary>
     /// <exception cref="ImageMissingException">The image is not available yet.</exception>
     /// <exception cref="CannotRunException">This agent cannot run containers.</exception>
-    public async Task<StoredImage?> FindAsync(Pod pod, int container)
+    public async Task<StoredImage?> FindAsync(Pod pod, int container, int attempt)
     {
         // Ephemeral containers always use their image, since it contains their tools.
         if (!pod.Spec.IsEphemeral(container) && !choice.RunsImages(pod))
@@ -53,7 +53,7 @@ internal sealed class NativeContainers(
         }
 
         var isInMemory = _isInMemory.Value;
-        var image = await images.FindAsync(pod, container, RuntimeChoice.HintFor(pod, container));
+        var image = await images.FindForRunAsync(pod, container, attempt, RuntimeChoice.HintFor(pod, container));
         if (!isInMemory) return image;
         Warning = "Images, and the files that containers write outside their volumes, are kept in memory: the agent's "
             + "data directory is on overlayfs, as in a container. Put --data on a disk to avoid this.";

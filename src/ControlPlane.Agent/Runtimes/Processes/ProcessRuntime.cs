@@ -103,7 +103,7 @@ internal sealed class ProcessRuntime : IHostRuntime
             var directory = new PodDirectory(_data, pod.Metadata.Uid);
             directory.Create();
             report = WithMessage(report, pod, directory);
-            var image = _images is null ? null : await _images.FindAsync(pod, container);
+            var image = _images is null ? null : await _images.FindAsync(pod, container, attempt);
             var networking = _images?.RunsImages(pod) == true ? _network : null;
             if (attempt == 0 && networking?.HasOwnNetwork(pod) == true)
             {

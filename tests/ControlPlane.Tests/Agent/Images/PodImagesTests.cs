@@ -60,6 +60,19 @@ public sealed class PodImagesTests : IAsyncDisposable
         Assert.Equal("Pulled", _journal.Reasons.Last());
     }
 
+    [Theory]
+    [InlineData("IfNotPresent")]
+    [InlineData("Always")]
+    public async Task A_start_that_is_repeated_pulls_once_for_each_run(string policy)
+    {
+        _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", ""))]));
+        var pod = Pod(policy);
+        for (var retry = 0; retry < 30; retry++) await _images.FindForRunAsync(pod, 0, run: 0);
+        Assert.Equal(["Pulling", "Pulled"], _journal.Reasons);
+        await _images.FindForRunAsync(pod, 0, run: 1);
+        Assert.Equal(2, _journal.Reasons.Count(reason => reason == "Pulled"));
+    }
+
     [Fact]
     public async Task The_pull_policy_determines_when_the_registry_is_contacted()
     {

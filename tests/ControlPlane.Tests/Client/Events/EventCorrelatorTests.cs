@@ -40,6 +40,16 @@ public sealed class EventCorrelatorTests
     }
 
     [Fact]
+    public void No_other_event_crowds_out_a_warning()
+    {
+        var unhealthy = Occurrence("m", "uid-1") with { Type = "Warning", Reason = "Unhealthy" };
+        for (var i = 0; i < 100; i++) Correlate("again", 0);
+        for (var i = 0; i < 25; i++) Assert.NotNull(_correlator.Correlate("job-controller", unhealthy, Start));
+        Assert.Null(_correlator.Correlate("job-controller", unhealthy, Start));
+        Assert.NotNull(_correlator.Correlate("job-controller", unhealthy with { Reason = "BackOff" }, Start));
+    }
+
+    [Fact]
     public void A_new_leader_finds_the_old_leaders_event_by_its_name() =>
         Assert.Equal(
             Correlate("m", 0)!.Name,
