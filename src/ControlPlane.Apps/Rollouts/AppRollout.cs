@@ -192,8 +192,8 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             await Store.DeleteAsync(key, stop);
         }
 
-        context.Out.WriteLine($"{Procfile.Release}: running job/{key.Name}");
         var job = await Store.CreateAsync(Job.Resource, App.ReleaseJob(context.Timeout), stop);
+        context.Out.WriteLine($"{Procfile.Release}: running job/{key.Name}");
         try
         {
             await _follower.WaitAsync(Procfile.Release, job, stop);
@@ -204,6 +204,15 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             var pods = await Store.Client.ListAsync(
                 Pod.Resource, new(App.Namespace, $"batch.kubernetes.io/controller-uid={job.Uid}"), stop);
             if (pods.Items.All(pod => !pod.As<Pod>().IsFinished)) await Store.DeleteAsync(key, stop);
+            throw;
+        }
+        catch (Exception cut) when (cut is OperationCanceledException or IOException or HttpRequestException)
+        {
+            context.Error.WriteLines([
+                $"The migration goes on in job/{key.Name}, and its changes are not reverted.",
+                $"  follow it: controlplane logs -f job/{key.Name} -n {App.Namespace}",
+                $"  stop it:   controlplane delete job/{key.Name} -n {App.Namespace}",
+            ]);
             throw;
         }
     }

@@ -78,8 +78,11 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         }
         catch (WebSocketException lost)
         {
-            throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} "
-                + "It needs the permission to create pods/exec");
+            // The exception has the status code only in its message.
+            var remedy = lost.Message.Contains("403", StringComparison.Ordinal)
+                ? "It needs the permission to create pods/exec"
+                : "The pod, its node or a server may have stopped; try again";
+            throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} {remedy}");
         }
     }
 
