@@ -185,7 +185,7 @@ public sealed class AgentHost : IAsyncDisposable
     private AgentStreams CreateStreams()
     {
         var time = _options.Time;
-        var logs = new LogHandler(_runner, _parts.Runtime, time);
+        var logs = new LogHandler(_runner, _parts.Runtime, _parts.History, time);
         var transfers = _parts.Volumes is { } volumes ? new VolumeTransfers(volumes, _options.Client, time) : null;
         var sessions = new SessionHandler(_runner, (_parts.Runtime as IHostRuntime)?.Access, time, transfers);
         List<string> nodes = [.. _parts.Nodes.Select(node => node.Name)];

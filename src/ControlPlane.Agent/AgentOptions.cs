@@ -151,6 +151,12 @@ public sealed record AgentOptions
     /// <summary>The maximum size of a container's log. The oldest output is dropped.</summary>
     public long LogSizeMaxBytes { get; init; } = 64L << 20;
 
+    /// <summary>How long a log stays after its container has exited.</summary>
+    public TimeSpan LogRetention { get; init; } = TimeSpan.FromDays(7);
+
+    /// <summary>The total size of those logs. If null, it follows from the size of the disk.</summary>
+    public long? LogRetentionBytes { get; init; }
+
     /// <summary>
     /// The eviction thresholds. With less free memory or disk, the agent evicts pods that exceed their requests. If
     /// they are too low, the OOM killer runs or the disk fills before the agent's next check.

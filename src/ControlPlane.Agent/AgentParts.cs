@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Agent.History;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
@@ -19,6 +20,8 @@ internal sealed record AgentParts(
     public VolumeDirectories? Volumes { get; init; }
 
     public ExternalVolumes? ExternalVolumes { get; init; }
+
+    public HistorySearch? History { get; init; }
 
     public HostNetworking? Network { get; init; }
 

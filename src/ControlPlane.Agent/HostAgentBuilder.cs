@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Agent.Devices;
+using ControlPlane.Agent.History;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Lifecycle;
@@ -56,13 +57,20 @@ internal sealed class HostAgentBuilder(
             AddDevices = host.Devices.AddTo,
             VolumesInUse = () => host.Volumes.InUse,
         };
+
+        // Before the runner, which reports the runs that ended while the agent was down.
+        var history = new HistoryStore(_data);
+        var retention = components.Add(CreateLogRetention(host, history));
         var runner = AddPodRunner(host, runtime, node, deadlines);
+        retention.Pods = runner;
+        runner.OnCommitted += retention.Observe;
         var meter = components.Add(new ProcessMeter(runner, runtime, name, tasks, _time));
-        AddFeatures(host, runtime, runner, meter);
+        AddFeatures(host, runtime, runner, meter, retention);
         return new([node], runtime, runner, host.Journal, meter, host.Servers)
         {
             Volumes = new VolumeDirectories(_data),
             ExternalVolumes = host.Volumes,
+            History = new HistorySearch(history, retention.LogsOf, _time),
             Network = host.Network,
             Pressure = () => NodePressure.Of(_data) with
             {
@@ -123,21 +131,30 @@ internal sealed class HostAgentBuilder(
         return runner;
     }
 
-    private void AddFeatures(HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter)
+    private void AddFeatures(
+        HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter, LogRetention retention)
     {
         components.Add(CreateImageCollector());
         var recorder = components.Add(new UsageRecorder(
             meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger));
-        runner.OnCommitted = recorder.Observe;
+        runner.OnCommitted += recorder.Observe;
 
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),
             options.UsageInterval, options.FreeMinBytes.Memory, tasks, _time, _logger));
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
-        components.Add(new EvictionManager(runner, meter, _data, options.FreeMinBytes, tasks, _time, _logger));
+        components.Add(
+            new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger));
         components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks));
         components.Add(
             new VolumeRefresher(runner, _client, _data, host.Sources, host.Info.Read, host.Journal, tasks, _time));
+    }
+
+    private LogRetention CreateLogRetention(HostServices host, HistoryStore history)
+    {
+        var sizeBytes = options.LogRetentionBytes ?? RetentionPolicy.DefaultSizeFor(new DriveInfo(_data).TotalSize);
+        var policy = new RetentionPolicy(options.LogRetention, sizeBytes);
+        return new(history, policy, _data, host.Logs, _client, tasks, _time);
     }
 
     private NodeIdentity CreateIdentity()

@@ -70,7 +70,11 @@ internal sealed class ChunkIndex(SafeFileHandle file) : IDisposable
         }
 
         var next = 0;
-        while (next < _window.Length && _window[next].Offset <= offset) next++;
+        for (var step = WindowRecordsMax; step > 0; step /= 2)
+        {
+            if (next + step <= _window.Length && _window[next + step - 1].Offset <= offset) next += step;
+        }
+
         var end = next < _window.Length ? _window[next].Offset : long.MaxValue;
         if (next == 0) return LogChunk.Unindexed with { End = end };
         var record = _window[next - 1];

@@ -92,6 +92,15 @@ internal sealed record LogDirectory(string Data, string Root)
         return new(path, $"{cursors}/{container}.{attempt}", time);
     }
 
+    /// <summary>Deletes the files and the link of one run.</summary>
+    public void DeleteRun(Pod pod, string container, int attempt)
+    {
+        var runs = $"{Pods}/{EntryOf(pod)}/{container}";
+        if (!Directory.Exists(runs)) return;
+        File.Delete(LinkOf(pod, container, attempt));
+        foreach (var file in Directory.GetFiles(runs, $"{attempt}.log*")) File.Delete(file);
+    }
+
     public void Delete(IReadOnlyCollection<string> entries)
     {
         if (entries.Count == 0) return;

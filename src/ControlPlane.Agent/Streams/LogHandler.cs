@@ -1,12 +1,16 @@
+using System.Text.Json;
+using ControlPlane.Agent.History;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Streams;
 
 /// <summary>Serves <c>pods/log</c> for this agent's pods.</summary>
-internal sealed class LogHandler(PodRunner runner, IContainerRuntime runtime, TimeProvider time)
+/// <param name="history">Null for simulated nodes.</param>
+internal sealed class LogHandler(PodRunner runner, IContainerRuntime runtime, HistorySearch? history, TimeProvider time)
 {
     // The polling interval for following a log, short enough to feel immediate.
     private static readonly TimeSpan FollowInterval = TimeSpan.FromMilliseconds(100);
@@ -17,6 +21,12 @@ internal sealed class LogHandler(PodRunner runner, IContainerRuntime runtime, Ti
     public async Task<AgentRefusal?> ServeAsync(LogRequest request,
         Func<ReadOnlyMemory<byte>, CancellationToken, Task> send, CancellationToken cancellationToken)
     {
+        if (request.History is { } json)
+        {
+            var search = JsonSerializer.Deserialize(json, HistoryJson.Default.HistoryRequest)!;
+            return history is null ? null : await history.ServeAsync(search, send, cancellationToken);
+        }
+
         if (runner.Find(request.PodUid) is not { State: { } state } actor)
         {
             return new(404, "NotFound",

@@ -1,3 +1,4 @@
+using ControlPlane.Agent.History;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
@@ -14,7 +15,7 @@ namespace ControlPlane.Agent.Usage;
 /// </summary>
 /// <param name="data">The agent's data directory.</param>
 /// <param name="freeMinBytes">The eviction thresholds.</param>
-internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, string data,
+internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRetention logs, string data,
     (long Memory, long Disk) freeMinBytes, TaskSupervisor tasks, TimeProvider time, ILogger logger)
     : IAgentComponent
 {
@@ -73,7 +74,9 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, strin
     private void CheckDisk()
     {
         if (IsEvicting) return;
-        if (new DriveInfo(Path.GetFullPath(data)).AvailableFreeSpace < freeMinBytes.Disk)
+        var disk = new DriveInfo(Path.GetFullPath(data));
+        logs.Reclaim(() => disk.AvailableFreeSpace < freeMinBytes.Disk || Inodes.Of(data).AreLow);
+        if (disk.AvailableFreeSpace < freeMinBytes.Disk)
         {
             Evict("ephemeral-storage", StopCause.DiskShort, uid => new PodDirectory(data, uid).UsedBytes());
         }

@@ -40,6 +40,7 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
         {
             PodReports.Path => ReportEndpoint.Access,
             UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
+            HistoryQuery.Path => LogHistoryEndpoint.AccessOf(http.Request),
             ServiceTraffic.Path => TrafficEndpoint.AccessOf(http.Request),
             _ when NodeRestriction.IsForPod(caller, info.Verb, info.Group, info.Resource, http.Request) =>
                 info.Access with { Verb = "get" },

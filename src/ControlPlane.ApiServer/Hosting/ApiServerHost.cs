@@ -138,6 +138,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>Reads the usage history of all namespaces and nodes, without authorization.</summary>
     public IUsageHistory UsageHistory { get; private init; } = null!;
 
+    /// <summary>Reads the log history in process, without authorization.</summary>
+    internal ILogHistory LogHistory { get; private init; } = null!;
+
     /// <summary>Completes when the system namespaces, priority classes and server addresses are in the store.</summary>
     public Task Ready => Task.WhenAny(_ready.Task, WhenFailed).Unwrap();
 
@@ -205,6 +208,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             {
                 Metrics = metrics,
                 Pings = connections,
+                LogHistory = new LogHistoryReader(pipeline, connections),
                 UsageHistory = new UsageHistoryReader(pipeline, connections),
             };
         }
@@ -372,6 +376,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new TokenReviewEndpoint(identities.Authenticator, virtualObjects),
             new ReportEndpoint(pipeline, bodies),
             new UsageHistoryEndpoint(new UsageHistoryReader(pipeline, agents)),
+            new LogHistoryEndpoint(new LogHistoryReader(pipeline, agents)),
             new TrafficEndpoint(pipeline),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(

@@ -26,6 +26,7 @@ internal sealed class RequestRouter(
     TokenReviewEndpoint tokenReviews,
     ReportEndpoint reports,
     UsageHistoryEndpoint usageHistory,
+    LogHistoryEndpoint logHistory,
     TrafficEndpoint traffic,
     DiscoveryEndpoint discovery,
     ServerEndpoint server)
@@ -63,6 +64,12 @@ internal sealed class RequestRouter(
         {
             origins.RequireAllowedOrigin(http);
             return usageHistory.ServeAsync(http);
+        }
+
+        if (info.Path == HistoryQuery.Path)
+        {
+            origins.RequireAllowedOrigin(http);
+            return logHistory.ServeAsync(http);
         }
 
         if (info.Path == ServiceTraffic.Path)

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Authorization;
 using Microsoft.AspNetCore.Http;
 
@@ -49,7 +50,7 @@ internal sealed class RequestInfo
     public bool IsLongRunning => IsResource
         ? Verb == "watch" || Subresource is "log" or "exec" or "attach" or "portforward" or "proxy"
         : Path.StartsWith("/hubs/", StringComparison.Ordinal) || (Path == ServerRoutes.PluginReviews && Verb == "get")
-            || ServerRoutes.IsRegistry(Path);
+            || ServerRoutes.IsRegistry(Path) || Path == HistoryQuery.Path;
 
     /// <summary>The attributes to authorize.</summary>
     public AccessRequest Access { get; private set; }

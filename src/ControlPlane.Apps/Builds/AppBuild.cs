@@ -27,9 +27,21 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     // Standard output carries the result, so the command's output goes to standard error. The subdirectory of the
     // cache belongs to the user, which some tools require of $HOME. Few volumes enforce their size, so a cache above $1
     // KiB is emptied. Go makes its own read-only.
+    // The output is copied to that of the pod's idle process, for `app logs`. The wait for tee is bounded, because a
+    // compiler's daemon can hold the pipe open.
     private const string Script = """
         mkdir -p "$HOME"; mkdir -p -m 700 "$TMPDIR"; cd /app; tar xf - --strip-components=1
-        code=0; /bin/sh -ec "$0" >&2 </dev/null || code=$?
+        log=; copier=; code=0
+        for process in /proc/[0-9]*; do
+          if read -r name <$process/comm && [ "$name" = sleep -a -w $process/fd/1 ]; then log=$process/fd/1; fi
+        done 2>/dev/null
+        if [ "$log" ] && command -v tee >/dev/null && mkfifo /tmp/.output 2>/dev/null; then
+          tee -a $log </tmp/.output >&2 & copier=$!
+          exec 3>/tmp/.output
+        else exec 3>&2; fi
+        /bin/sh -ec "$0" >&3 2>&3 3>&- </dev/null || code=$?
+        exec 3>&-
+        for pause in 0.02 0.1 0.4 1; do kill -0 "$copier" 2>/dev/null && sleep $pause || break; done
         used=$(du -sk "$HOME" 2>/dev/null) || :; used=${used%%[!0-9]*}
         if [ "$1" -gt 0 ] && [ "${used:-0}" -gt "$1" ]; then
           echo "The cache has $((used / 1024)) MiB, and is emptied; build.cache sets its size" >&2

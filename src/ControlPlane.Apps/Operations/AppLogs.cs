@@ -1,73 +1,112 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Sessions;
-using ControlPlane.Apps.Versions;
+using ControlPlane.Apps.Settings;
 using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 
-/// <summary><c>controlplane app logs</c>: prints the logs of an app's pods, each line after its pod's name.</summary>
-internal static class AppLogs
+/// <summary>
+/// <c>controlplane app logs</c>. Where a server or an agent is too old to have a log history, it reads the current
+/// pods through <c>pods/log</c>.
+/// </summary>
+internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, bool hasTimestamps)
 {
-    public static async Task PrintAsync(AppSession app, string? only, bool follows, long tail, CancellationToken stop)
+    private static readonly string[] BuiltInSources =
+        [HistoryQuery.Router, HistoryQuery.Deploy, ProcessSettings.Run, "build"];
+
+    // By pod and restart count, because each restart has a log of its own.
+    private readonly Dictionary<(string Pod, int Run), Task> _streams = [];
+    private long? _tail = query.Tail;
+
+    public async Task PrintAsync(CancellationToken stop)
+    {
+        var reader = new AppLogReader(app.Store, new LogHistoryClient(app.Cluster.Connection));
+        var printer = new HistoryPrinter(app.Terminal, reader.ReadAsync, hasTimestamps)
+        {
+            OnOldNodes = nodes => OpenPodsAsync(nodes, stop),
+            OnEmpty = () => RequireSourceAsync(stop),
+        };
+        try
+        {
+            await printer.PrintAsync(query, follows, stop);
+        }
+        catch (ApiException error) when (HistoryPrinter.IsUnavailable(error) && printer.LineCount == 0)
+        {
+            await RequireSourceAsync(stop);
+            await Poll.UntilAsync(async () =>
+            {
+                await OpenPodsAsync(null, stop);
+                return !follows;
+            }, TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+        }
+    }
+
+    private async Task RequireSourceAsync(CancellationToken stop)
     {
         // A first deploy that failed has pods, but no release.
-        if (!(await ContainersAsync()).Any())
+        if ((await ContainersAsync(stop)).Any()) return;
+        var version = (await app.Store.CurrentAsync(stop)).Version;
+        if (query.Source is null || BuiltInSources.Contains(query.Source)) return;
+        string[] known =
+        [
+            .. version.Processes.Keys, .. version.Settings.Schedules.Select(one => one.Name),
+            .. version.Settings.Databases.Select(one => one.Engine.Name),
+        ];
+        if (!known.Contains(query.Source)) throw AppReports.NoProcess(query.Source, known);
+    }
+
+    private async Task<IEnumerable<(Pod Pod, ContainerStatus Status)>> ContainersAsync(CancellationToken stop) =>
+        from pod in (await app.Store.ListAsync(Pod.Resource, stop)).Select(one => one.As<Pod>())
+        from status in pod.Status.ContainerStatuses
+        where pod.Status.Phase != PodPhase.Pending && status.Name == (query.Source ?? status.Name)
+        where query.Source is not null || status.Name == pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Process)
+        select (pod, status);
+
+    /// <param name="nodes">Null for all.</param>
+    private async Task OpenPodsAsync(IReadOnlySet<string>? nodes, CancellationToken stop)
+    {
+        foreach (var (pod, status) in await ContainersAsync(stop))
         {
-            var version = (await app.Store.CurrentAsync(stop)).Version;
-            string[] known = [.. version.Processes.Keys, .. version.Settings.Databases.Select(one => one.Engine.Name)];
-            if (only is not null && !known.Contains(only)) throw AppReports.NoProcess(only, known);
+            if (nodes?.Contains(pod.Spec.NodeName ?? "") == false) continue;
+            var run = (pod.Metadata.Uid, status.RestartCount);
+            if (!_streams.TryGetValue(run, out var stream))
+            {
+                _streams[run] = stream = CopyAsync(pod.Metadata.Name, status.Name, stop);
+            }
+
+            if (!follows || stream.IsFaulted) await stream;
         }
 
-        var output = app.Terminal.Out.Unescaped;
-        var streams = new Dictionary<string, Task>();
-        long? lines = tail;
-        await Poll.UntilAsync(
-            OpenNewAsync, TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+        // The tail applies only to the past. Containers that start later are printed from their first line.
+        _tail = null;
+    }
 
-        async Task<IEnumerable<(Pod Pod, ContainerStatus Status)>> ContainersAsync() =>
-            from pod in (await app.Store.ListAsync(Pod.Resource, stop)).Select(one => one.As<Pod>())
-            from status in pod.Status.ContainerStatuses
-            where pod.Status.Phase != PodPhase.Pending && status.Name == (only ?? status.Name)
-            where status.Name == pod.Metadata.Labels?.GetValueOrDefault(AppVersion.ProcessLabel)
-                || (only is not null && only == pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Database))
-            select (pod, status);
-
-        async Task<bool> OpenNewAsync()
+    private async Task CopyAsync(string pod, string container, CancellationToken stop)
+    {
+        try
         {
-            foreach (var (pod, status) in await ContainersAsync())
+            var request = new LogQuery(container, follows, Timestamps: true, TailLines: _tail);
+            using var log = new StreamReader(await app.Cluster.Logs.OpenAsync(app.Store.Namespace, pod, request, stop));
+            var prefix = app.Terminal.Colorize($"{pod} |", Color.Cyan);
+            while (await log.ReadLineAsync(stop) is { } line)
             {
-                // Each restart has a log of its own.
-                var run = $"{pod.Metadata.Uid}/{status.RestartCount}";
-                if (!streams.TryGetValue(run, out var stream))
-                {
-                    streams[run] = stream = CopyAsync(pod.Metadata.Name, new(status.Name, follows, TailLines: lines));
-                }
-
-                if (!follows || stream.IsFaulted) await stream;
+                var parts = line.Split(' ', 2);
+                var hasTime = Timestamps.TryParse(parts[0], out var time);
+                var text = hasTime ? parts[^1] : line;
+                if ((hasTime && !query.Covers(time)) || !query.Matches(text)) continue;
+                app.Terminal.Out.Unescaped.WriteLine($"{prefix} {(hasTimestamps ? line : text)}");
             }
-
-            // The tail applies only to the past. Containers that start later are printed from their first line.
-            lines = null;
-            return !follows;
         }
-
-        async Task CopyAsync(string pod, LogQuery query)
+        catch (Exception failure) when (failure is IOException or ApiException { Status.Code: not 403 })
         {
-            try
-            {
-                using var log =
-                    new StreamReader(await app.Cluster.Logs.OpenAsync(app.Store.Namespace, pod, query, stop));
-                var prefix = app.Terminal.Colorize($"{pod} |", Color.Cyan);
-                while (await log.ReadLineAsync(stop) is { } line) output.WriteLine($"{prefix} {line}");
-            }
-            catch (Exception failure) when (failure is IOException or ApiException { Status.Code: not 403 })
-            {
-                app.Terminal.Error.WriteLine($"warning: cannot read the log of pod/{pod}: {failure.Message}");
-            }
+            app.Terminal.Error.WriteLine($"warning: cannot read the log of pod/{pod}: {failure.Message}");
         }
     }
 }

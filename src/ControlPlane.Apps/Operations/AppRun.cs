@@ -1,8 +1,12 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Apps.Operations;
@@ -13,15 +17,49 @@ internal static class AppRun
     // Bounds the pod of a client that was killed.
     private static readonly TimeSpan Lifetime = TimeSpan.FromHours(24);
 
+    // How long the result of a detached run can be looked up.
+    private static readonly TimeSpan JobRetention = TimeSpan.FromDays(7);
+
     public static async Task<int> RunAsync(AppSession app, string[] words, CancellationToken stop)
     {
         var version = (await app.Store.CurrentAsync(stop)).Version;
-        var command = words is [var line] ? ["/bin/sh", "-c", CommandOf(line)] : words;
+        var command = words is [var line] ? ["/bin/sh", "-c", CommandOf(version, line)] : words;
         return await OnTerminalAsync(app, (pod, openInput, output) =>
             pod.RunAsync(PodFor(version, words), command, openInput, output, stop));
+    }
 
-        string CommandOf(string name) =>
-            version.Processes.GetValueOrDefault(name) ?? version.Settings.FindSchedule(name)?.Command ?? name;
+    public static async Task<int> RunDetachedAsync(AppSession app, string[] words, CancellationToken stop)
+    {
+        var job = $"job/{await DetachAsync(app.Store, words, stop)}";
+        app.Terminal.Out.WriteLines([
+            $"Started {job}. It is not retried, and is stopped after {Lifetime.TotalHours} hours.",
+            $"  follow it: controlplane logs -f {job} -n {app.Store.Namespace}",
+            $"  stop it:   controlplane delete {job} -n {app.Store.Namespace}",
+        ]);
+        return ExitCode.Success;
+    }
+
+    /// <summary>Starts a command, process or schedule as a Job, which needs no client.</summary>
+    /// <returns>The Job's name.</returns>
+    public static async Task<string> DetachAsync(AppStore store, string[] words, CancellationToken stop)
+    {
+        var version = (await store.CurrentAsync(stop)).Version;
+        var isSchedule = words is [var name] && version.Settings.FindSchedule(name) is not null;
+        var process = isSchedule ? words[0] : ProcessSettings.Run;
+        var command = words is [var line] ? CommandOf(version, line)
+            : string.Join(' ', words.Select(word => $"'{word.Replace("'", @"'\''")}'"));
+        var job = store.NewObject("batch/v1", "Job", "");
+        job.Metadata().Remove("name");
+        job.Metadata()["generateName"] = $"{version.NameOf(process)}-";
+        job["spec"] = new JsonObject
+        {
+            // A data fix that failed halfway needs a person, not a retry.
+            ["backoffLimit"] = 0,
+            ["activeDeadlineSeconds"] = (long)Lifetime.TotalSeconds,
+            ["ttlSecondsAfterFinished"] = (long)JobRetention.TotalSeconds,
+            ["template"] = version.OneOffTemplate(process, command),
+        };
+        return (await store.CreateAsync(Job.Resource, job, stop)).Name;
     }
 
     /// <summary>A schedule's command gets the volumes and resources of its scheduled runs.</summary>
@@ -62,6 +100,9 @@ internal static class AppRun
             return input;
         }
     }
+
+    private static string CommandOf(AppVersion version, string name) =>
+        version.Processes.GetValueOrDefault(name) ?? version.Settings.FindSchedule(name)?.Command ?? name;
 
     // stty hides the layout of termios, which differs by operating system. With all three streams redirected, .NET
     // does not restore the terminal's mode when the child exits.

@@ -56,6 +56,15 @@ internal static class AgentFlags
         "Parent of the directories `pods` and `containers`, which have container logs for log shippers, or `none` "
             + "(default: /var/log if this agent has /var/lib/kubelet).");
 
+    public static readonly Setting<TimeSpan> LogRetention = Table.Duration(
+        "log-retention", "How long a container's log stays after its exit, even if its pod is deleted.",
+        byDefault: "168h");
+
+    public static readonly Setting<long> LogRetentionSize = Table.Bytes(
+        "log-retention-size",
+        "Total size of those logs. A namespace gets at most a quarter (default: 5% of the disk, at most 2Gi).",
+        min: "1Mi");
+
     public static readonly Setting<ImmutableDictionary<string, string>> Labels = Table.Add(
         "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.",
         NodeFlagParser.ParseLabels);

@@ -92,6 +92,17 @@ internal sealed class MachinePool : IAsyncDisposable
 
     public void CutPower(string machine) => _machines[machine].KillTree();
 
+    /// <summary>Starts a machine again after <see cref="CutPower"/>, with its files.</summary>
+    public async Task BootAsync(int number, string kind)
+    {
+        var name = $"machine-{number}";
+        await _machines[name].WaitForExitAsync(Timeout);
+        await _machines[name].DisposeAsync();
+        await RunAsync("ip", ["link", "delete", $"{Switch}-{number}"]);
+        await AddMachineAsync(number, kind, AddressOf(254), RegistryAddress);
+        await _machines[name].WaitForLineAsync("Ready: ", Timeout);
+    }
+
     /// <summary>Signals the process that restarts a machine's agent.</summary>
     public Task SignalInitAsync(string machine, string signal) =>
         ShellAsync($"kill -{signal} $(ps -o pid= --ppid {_machines[machine].Id})");

@@ -2,7 +2,7 @@
 # usage: machine.sh KIND FOLDER REGISTRY AGENT...
 kind=$1 folder=$PWD/$2 registry=$3
 shift 3
-mkdir "$folder"
+mkdir -p "$folder"
 runtime=auto
 
 # Restarts a process when it is killed. Its PID is stored in NAME.pid.
@@ -23,6 +23,8 @@ os.execv(sys.argv[1], sys.argv[1:])'
 
 case $kind in
 usual) ;;
+small-disk) mount -t tmpfs -o size=1g small "$folder" ;;
+long-history) set -- "$@" --log-retention-size 8Gi ;;
 standard-paths)
   for own in /run /var/lib /var/log; do mount -t tmpfs own $own; done
   unset CONTROLPLANE_KUBELET_DIR ;;

@@ -21,7 +21,8 @@ public sealed class CommandTreeTests
         "error: \"tcsh\" is not one of bash, zsh, fish\nSee 'controlplane completion --help'.\n")]
     [InlineData("logs x --tail many", "error: --tail: \"many\" is not a number\nSee 'controlplane logs --help'.\n")]
     [InlineData("logs x --since soon",
-        "error: --since: \"soon\" is not a duration; use a value such as 30s, 5m or 1h30m\n")]
+        "error: --since: \"soon\" is not a duration; use a value such as 30s, 5m or 1h30m, or a time such as "
+        + "2026-01-02T15:04:05Z\n")]
     [InlineData("logs x --tail -5", "error: --tail: -5 is invalid; must be 0 or more\n")]
     [InlineData("edit job/pi",
         "error: controlplane has no command \"edit\". Use kubectl, which works with this cluster: "

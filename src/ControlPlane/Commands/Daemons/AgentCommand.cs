@@ -76,6 +76,8 @@ internal static class AgentCommand
         LogDirectory = given.Find(AgentFlags.LogDirectory),
         Registries = given.Find(AgentFlags.Registries) ?? RegistryAddresses.Default,
         MemoryCapacityBytes = given.FindValue(AgentFlags.MemoryCapacity),
+        LogRetention = given.Get(AgentFlags.LogRetention),
+        LogRetentionBytes = given.FindValue(AgentFlags.LogRetentionSize),
         UsageInterval = given.Get(AgentFlags.UsageInterval),
         NodeAddress = given.Find(AgentFlags.Address),
         Labels = given.Find(AgentFlags.Labels) ?? options.Labels,

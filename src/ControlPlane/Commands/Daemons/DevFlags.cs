@@ -22,7 +22,7 @@ internal static class DevFlags
             Default = "127.0.0.1:8080",
         },
         AgentFlags.SimulatedNodes, AgentFlags.Runtime, AgentFlags.Registries, AgentFlags.UsageInterval,
-        AgentFlags.KubeletDirectory, AgentFlags.LogDirectory,
+        AgentFlags.KubeletDirectory, AgentFlags.LogDirectory, AgentFlags.LogRetention, AgentFlags.LogRetentionSize,
         ServerFlags.EtcdListen, ServerFlags.EtcdTls, ServerFlags.EtcdServers,
         ServerFlags.ClusterCidr, ServerFlags.ServiceRange, ServerFlags.AllowedOrigins, ServerFlags.MesosListen,
         ServerFlags.VolumeBackupTo, ServerFlags.VolumeBackupKeyFile,

@@ -150,19 +150,32 @@ internal sealed class AppCommand(Terminal terminal)
 
     private Command Logs()
     {
-        var process = Optional("PROCESS", "The process (default: all)");
+        var process = Optional("PROCESS", "A process, schedule or database, or build, run, router or deploy");
         var follow = new Option<bool>("--follow", "-f") { Description = "Keep printing, also from new pods" };
-        var tail = new Option<uint>("--tail") { Description = "Lines per pod", DefaultValueFactory = _ => 100 };
-        return Define(new("logs", "Print the logs of the processes.") { process, follow, tail }, (app, parsed, stop) =>
-            AppLogs.PrintAsync(app, parsed.GetValue(process), parsed.GetValue(follow), parsed.GetValue(tail), stop),
-            waits: false);
+        var tail = new Option<uint?>("--tail")
+        {
+            Description = "Show only the last N lines (default: 100, or all with --since)",
+            HelpName = "N",
+        };
+        var command = new Command("logs", "Print the app's log, including earlier pods.") { process, follow, tail };
+        var history = new HistoryOptions(command);
+        return Define(command, (app, parsed, stop) =>
+        {
+            var query = history.Read(parsed, TimeProvider.System.GetUtcNow());
+            long? defaultTail = query.Since is null ? 100 : null;
+            query = query with { Source = parsed.GetValue(process), Tail = parsed.GetValue(tail) ?? defaultTail };
+            return new AppLogs(app, query, parsed.GetValue(follow), history.HasTimestamps(parsed)).PrintAsync(stop);
+        }, waits: false);
     }
 
     private Command Run()
     {
         var words = Several("COMMAND", "A program and its arguments, or one shell command line");
-        return DefineWithExitCode(new("run", "Run a command in a new pod of the current release.") { words },
-            (app, parsed, stop) => AppRun.RunAsync(app, parsed.GetValue(words)!, stop), waits: true);
+        var detach = new Option<bool>("--detach") { Description = "Start it as a Job, and return at once" };
+        return DefineWithExitCode(new("run", "Run a command in a new pod of the current release.") { words, detach },
+            (app, parsed, stop) => parsed.GetValue(detach)
+                ? AppRun.RunDetachedAsync(app, parsed.GetValue(words)!, stop)
+                : AppRun.RunAsync(app, parsed.GetValue(words)!, stop), waits: true);
     }
 
     private Command Promote()

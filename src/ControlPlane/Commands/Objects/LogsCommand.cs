@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
@@ -34,17 +35,21 @@ internal static class LogsCommand
         };
         var follow = new Option<bool>("--follow", "-f") { Description = "Stream new output" };
         var tail = new Option<long?>("--tail") { Description = "Show only the last N lines", HelpName = "N" };
-        var since = new DurationOption("--since", "Show only lines newer than a duration, such as 30s or 5m");
         var previous = new Option<bool>("--previous", "-p") { Description = "Show the previous container's logs" };
-        var timestamps = new Option<bool>("--timestamps") { Description = "Prefix each line with a timestamp" };
+        var all = new Option<bool>("--all")
+        {
+            Description = "Merge all pods and earlier runs, also deleted ones. Implied by --until and --grep",
+        };
         var command = new CommandWithExamples("logs", "Print the logs of a container.", """
             controlplane logs job/pi
             controlplane logs -f pi-x7k2f                 # stream until the container exits
             controlplane logs web-0 -c sidecar --tail 20 --timestamps
+            controlplane logs deployment/web --since 2d --grep timeout
             """)
         {
-            what, container, follow, tail, since, previous, timestamps,
+            what, container, follow, tail, previous, all,
         };
+        var history = new HistoryOptions(command);
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -53,22 +58,70 @@ internal static class LogsCommand
                 throw new InputException($"--tail: {parsed.GetValue(tail)} is invalid; must be 0 or more");
             }
 
-            var query = new LogQuery(
-                parsed.GetValue(container),
-                parsed.GetValue(follow),
-                parsed.GetValue(previous),
-                parsed.GetValue(timestamps),
-                parsed.GetValue(tail) is >= 0 and var lines ? lines : null,
-                since.Find(parsed));
+            var now = TimeProvider.System.GetUtcNow();
+            var search = history.Read(parsed, now) with
+            {
+                Container = parsed.GetValue(container),
+                Tail = parsed.GetValue(tail) is >= 0 and var lines ? lines : null,
+            };
+            var query = new LogQuery(search.Container, parsed.GetValue(follow), parsed.GetValue(previous),
+                history.HasTimestamps(parsed), search.Tail, now - search.Since);
+            var merges = parsed.GetValue(all) || search.Until is not null || search.Grep is not null;
+            if (merges && query.Previous)
+            {
+                throw new InputException("--previous: --all, --until and --grep include earlier runs; remove it");
+            }
+
             using var cluster = options.Connect(parsed, terminal);
-            var (pod, failed) = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
+            var name = parsed.GetValue(what)!;
+            if (merges) await PrintHistoryAsync(terminal, cluster, name, search, query, cancellationToken);
+            else await PrintContainerAsync(terminal, cluster, name, query, cancellationToken);
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static async Task PrintContainerAsync(
+        Terminal terminal, Cluster cluster, string what, LogQuery query, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var (pod, failed) = await PodOf(cluster, what, cancellationToken);
             query = query with { Container = query.Container ?? failed };
             await using var log = await ProgressIndicator.ShowAsync(
                 terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, cancellationToken));
             await terminal.CopyLogAsync(log, cancellationToken);
-            return ExitCode.Success;
-        });
-        return command;
+        }
+        catch (ApiException gone) when (gone.Status.Code == 404)
+        {
+            terminal.Error.WriteLine("To include deleted pods, add --all.");
+            throw;
+        }
+    }
+
+    private static async Task PrintHistoryAsync(Terminal terminal, Cluster cluster, string what, HistoryQuery search,
+        LogQuery query, CancellationToken cancellationToken)
+    {
+        var parts = what.Split('/', 2);
+        var resource = parts is [var type, _] ? await cluster.ResourceAsync(type, cancellationToken) : Pod.Resource;
+        var key = new ResourceKey(resource, cluster.Namespace, parts[^1]);
+        search = search with { Namespace = cluster.Namespace, Owner = $"{resource.Kind.Kind}/{key.Name}" };
+        var client = new LogHistoryClient(cluster.Connection);
+        var printer = new HistoryPrinter(terminal, ReadAsync, query.Timestamps) { OnEmpty = RequireKnownAsync };
+        await printer.PrintAsync(search, query.Follow, cancellationToken);
+
+        IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop) =>
+            wanted.Tail is null ? client.ReadAsync(wanted, stop) : client.ReadAsync(wanted, stop).Reverse();
+
+        // A name without a log and without an object is probably misspelled.
+        async Task RequireKnownAsync()
+        {
+            var any = new HistoryQuery(search.Namespace) { Owner = search.Owner, Tail = 1 };
+            if (await client.ReadAsync(any, cancellationToken).AllAsync(line => line.IsNotice, cancellationToken))
+            {
+                await cluster.Client.GetAsync(key, cancellationToken);
+            }
+        }
     }
 
     // Returns a container only if it made a Job fail.
