@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Agent.Lifecycle;
@@ -31,6 +32,7 @@ internal sealed class HostNetworking(
     private readonly PodNetworks _networks = new();
     private readonly NftablesRules _rules = new(Path.GetFullPath(data), time, logger);
     private readonly PodLinks _links = new();
+    private readonly ConcurrentDictionary<string, PodNetwork> _byPodUid = new();
     private readonly HostFirewall _firewall = new();
     private readonly NodeTunnel _tunnel = new(nodeAddress, new WireGuardLink(new NetworkCache(data).WireGuardKeyPath));
     private readonly DnsResolver _resolver = new(DnsResolver.HostServers, time);
@@ -120,8 +122,12 @@ internal sealed class HostNetworking(
     public async Task<TunnelReport> ProbeAsync(CancellationToken cancellationToken) =>
         await TunnelProbe.RunAsync(_tunnel, cancellationToken) with { DroppedSenders = Senders.Dropped };
 
-    /// <summary>Creates what <see cref="PeerMonitor"/> needs.</summary>
-    public IPeerTraffic NewPeerTraffic() => new TunnelTraffic(_tunnel, _rules, time);
+    public PeerMonitor NewPeerMonitor(Func<bool> abortsConnections)
+    {
+        var orphans = new OrphanedConnections(() => abortsConnections() ? _rules.Wanted : null, _tunnel.PeerOf,
+            address => _byPodUid.Values.FirstOrDefault(network => network.Address.Equals(address)), time, logger);
+        return new PeerMonitor(new TunnelTraffic(_tunnel, _rules, time), orphans, time, logger);
+    }
 
     /// <summary>Returns the pod CIDR that is saved in an agent's data directory, or null.</summary>
     public static IPNetwork? SavedPodCidr(string data) =>
@@ -232,6 +238,7 @@ internal sealed class HostNetworking(
     public PodNetwork Connect(Pod pod, int container, PodNetwork network, string link, bool isFirst)
     {
         var range = _range!.Value;
+        _byPodUid[pod.Metadata.Uid] = network;
         Policies.AddPod(pod, network.Address, isAdopted: false);
         var hostPorts = HostPorts.Add(pod, network.Address, isAdopted: false, out var shortage);
         if (isFirst && shortage is not null)
@@ -303,6 +310,7 @@ internal sealed class HostNetworking(
         {
             Policies.AddPod(pod, network.Address, isAdopted: true);
             _links.Add(network);
+            _byPodUid[pod.Metadata.Uid] = network;
         }
 
         _needsForwarding = true;
@@ -315,6 +323,7 @@ internal sealed class HostNetworking(
     /// <summary>Tears down the network of a terminated pod and releases its address.</summary>
     public void TearDownPod(Pod pod, string directory)
     {
+        _byPodUid.TryRemove(pod.Metadata.Uid, out _);
         _links.Remove(directory);
         PodNetworks.Remove(directory);
         Policies.RemovePod(pod);

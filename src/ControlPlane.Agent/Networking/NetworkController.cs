@@ -36,6 +36,7 @@ internal sealed class NetworkController(
     private readonly EventRecorder _events = new(client, time, logger, network.NodeName);
     private readonly Dictionary<string, string> _repairErrors = [];
     private volatile Node? _node;
+    private volatile bool _abortsConnections;
 
     // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
@@ -97,7 +98,7 @@ internal sealed class NetworkController(
         tasks.Run("peer-monitor", async stopping =>
         {
             await network.WhenUsed.WaitAsync(stopping);
-            await new PeerMonitor(network.NewPeerTraffic(), time, logger).RunAsync(stopping);
+            await network.NewPeerMonitor(() => _abortsConnections).RunAsync(stopping);
         });
         tasks.Run("load-balancers",
             new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger).RunAsync);
@@ -128,6 +129,7 @@ internal sealed class NetworkController(
             var found = switches.Views<ConfigMap>();
             if (found.Count > 0 || hadSwitches) network.Budgets.SetFeatures(found);
             hadSwitches = found.Count > 0;
+            _abortsConnections = found.Exists(ClusterFeature.DeadConnections.IsEnabledIn);
             warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
                     service.Metadata.Namespace, service.Metadata.Name)));

@@ -50,6 +50,9 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         + "outside the cluster. The agent proxies Service traffic in userspace, which is slower and pauses while "
         + $"it restarts. The tunnel accepts any sender, so firewall UDP port 4789. {_proxies.Error}").TrimEnd();
 
+    /// <summary>The last written rules, including the targets that are avoided. Null before the first write.</summary>
+    public IReadOnlyList<DnatRule>? Wanted { get; private set; }
+
     /// <summary>Returns the table name for an agent's data directory.</summary>
     public static string TableOf(string data) =>
         TablePrefix + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8];
@@ -218,9 +221,9 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     private void Write(IPNetwork range)
     {
         // If two rules claim the same port, the first wins, as with bind(2).
-        List<DnatRule> forwards = [.. _rulesByOwner.Values.SelectMany(own => own)
-            .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port))
-            .Select(forward => forward.Avoiding(_unreachable))];
+        var wanted = _rulesByOwner.Values.SelectMany(own => own)
+            .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port)).ToList();
+        var forwards = wanted.ConvertAll(forward => forward.Avoiding(_unreachable));
         try
         {
             if (_proxies is null) WriteTableWithFallback(range, forwards);
@@ -243,6 +246,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         // Load balancers have sockets of their own.
         _proxies?.Set(forwards.FindAll(forward => forward.PortUse is null));
         _applied = forwards;
+        Wanted = wanted;
         if (_hasNftables) _staleFlows.DeleteStale(forwards);
     }
 

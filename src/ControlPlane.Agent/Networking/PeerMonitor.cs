@@ -18,11 +18,20 @@ internal interface IPeerTraffic
     void SetUnreachable(ImmutableArray<IPNetwork> peers);
 }
 
+/// <summary>This node's connections to endpoints that have left their Services.</summary>
+internal interface IOrphanedConnections
+{
+    /// <summary>Returns the nodes to which there may be some.</summary>
+    IReadOnlySet<IPNetwork> FindPeers();
+
+    void Abort(IReadOnlyList<IPNetwork> peers);
+}
+
 /// <summary>
 /// Stops Service traffic to a node that this one cannot reach, without waiting for the control plane (ADR 163). It
-/// probes a node only after a connection to it has gone unanswered, so a healthy cluster sends almost no probes.
+/// probes a node only while a connection to it is unanswered or orphaned, so a healthy cluster sends almost no probes.
 /// </summary>
-internal sealed class PeerMonitor(IPeerTraffic traffic, TimeProvider time, ILogger logger)
+internal sealed class PeerMonitor(IPeerTraffic traffic, IOrphanedConnections orphans, TimeProvider time, ILogger logger)
 {
     // Each of suspects and unreachable nodes. Bounds the cost of a partition.
     private const int ProbesPerRoundMax = 32;
@@ -33,7 +42,11 @@ internal sealed class PeerMonitor(IPeerTraffic traffic, TimeProvider time, ILogg
     // One-way UDP and connections that a policy drops never get a reply.
     private static readonly TimeSpan TrustPeriod = TimeSpan.FromSeconds(1);
 
+    // An abort cannot be undone, and a terminating pod may still finish its requests after a short interruption.
+    private static readonly TimeSpan SilenceBeforeAbort = TimeSpan.FromSeconds(5);
+
     private readonly Dictionary<IPNetwork, long> _respondedAt = [];
+    private readonly Dictionary<IPNetwork, long> _silentSince = [];
     private ImmutableArray<IPNetwork> _unreachable = [];
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -56,8 +69,10 @@ internal sealed class PeerMonitor(IPeerTraffic traffic, TimeProvider time, ILogg
         }
 
         var avoided = _unreachable.Where(traffic.HasEndpointsOn).ToHashSet();
-        var suspects = traffic.FindUnanswered().Except(avoided).Except(_respondedAt.Keys)
-            .Shuffle().Where(traffic.HasEndpointsOn).Take(ProbesPerRoundMax);
+        var withOrphans = orphans.FindPeers();
+        avoided.UnionWith(_unreachable.Where(withOrphans.Contains));
+        var suspects = traffic.FindUnanswered().Concat(withOrphans).Except(avoided).Except(_respondedAt.Keys).Shuffle()
+            .Where(peer => withOrphans.Contains(peer) || traffic.HasEndpointsOn(peer)).Take(ProbesPerRoundMax);
         List<IPNetwork> probed = [.. suspects, .. avoided.Shuffle().Take(ProbesPerRoundMax)];
         var results = await Task.WhenAll(probed.Select(RespondsAsync));
         foreach (var (peer, hasResponded) in probed.Zip(results))
@@ -69,10 +84,15 @@ internal sealed class PeerMonitor(IPeerTraffic traffic, TimeProvider time, ILogg
             }
             else if (avoided.Add(peer))
             {
+                _silentSince[peer] = time.GetTimestamp();
                 logger.LogWarning("the node with pods {Range} does not respond; Services avoid it", peer);
             }
         }
 
+        foreach (var peer in _unreachable.Except(avoided)) _silentSince.Remove(peer);
+        var dead = probed.FindAll(peer => avoided.Contains(peer) && withOrphans.Contains(peer)
+            && time.GetElapsedTime(_silentSince[peer]) >= SilenceBeforeAbort);
+        if (dead.Count > 0) orphans.Abort(dead);
         if (avoided.SetEquals(_unreachable)) return;
         _unreachable = [.. avoided];
         traffic.SetUnreachable(_unreachable);

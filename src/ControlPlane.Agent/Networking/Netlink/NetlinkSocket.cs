@@ -5,7 +5,7 @@ using ControlPlane.Agent.Linux;
 namespace ControlPlane.Agent.Networking.Netlink;
 
 /// <summary>
-/// A rtnetlink or nfnetlink socket. It stays in the network namespace of the thread that opened it. Not thread-safe.
+/// A netlink socket. It stays in the network namespace of the thread that opened it. Not thread-safe.
 /// </summary>
 internal sealed class NetlinkSocket : IDisposable
 {
@@ -37,6 +37,9 @@ internal sealed class NetlinkSocket : IDisposable
 
     /// <exception cref="NetlinkException">The nfnetlink socket cannot be opened.</exception>
     public static NetlinkSocket ForNetfilter() => new(12);
+
+    /// <exception cref="NetlinkException">The sock_diag socket cannot be opened.</exception>
+    public static NetlinkSocket ForSockets() => new(4);
 
     /// <summary>Adds a message to the batch.</summary>
     /// <param name="purpose">The description for the error message, such as <c>add a route to 10.244.0.7</c>.</param>

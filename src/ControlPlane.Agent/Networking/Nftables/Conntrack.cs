@@ -8,13 +8,17 @@ namespace ControlPlane.Agent.Networking.Nftables;
 /// <param name="Destination">The address that the client used.</param>
 /// <param name="Backend">The address after DNAT.</param>
 /// <param name="Message">The kernel's description, which identifies the entry.</param>
-internal sealed record Flow(byte Protocol, IPEndPoint Destination, IPEndPoint Backend, bool HasReply, byte[] Message);
+internal sealed record Flow(byte Protocol, IPEndPoint Destination, IPEndPoint Backend, bool HasReply, byte[] Message)
+{
+    /// <summary>The client's address, before any masquerading.</summary>
+    public IPEndPoint Source => Conntrack.SourceOf(Message);
+}
 
 /// <summary>Lists and deletes conntrack entries, on a netfilter socket.</summary>
 internal static class Conntrack
 {
     private const int Get = 1 << 8 | 1, Delete = 1 << 8 | 2, Dump = 0x300;
-    private const int OriginalTuple = 1, ReplyTuple = 2, Status = 3, Zone = 18, StatusMask = 26;
+    private const int OriginalTuple = 1, ReplyTuple = 2, Status = 3, ProtocolInfo = 4, Zone = 18, StatusMask = 26;
     private const int Addresses = 1, Protocol = 2;
     private const uint SeenReply = 1 << 1, DestinationNat = 1 << 5;
 
@@ -28,6 +32,14 @@ internal static class Conntrack
         var status = isTranslated ? DestinationNat : 0;
         return List(socket, status, status | SeenReply, out receivedCount);
     }
+
+    /// <summary>Lists the TCP connections with DNAT that are established or half closed.</summary>
+    /// <param name="receivedCount">The number of entries that the kernel sent.</param>
+    public static List<Flow> ListOpenConnections(this NetlinkSocket socket, out int receivedCount) =>
+        List(socket, DestinationNat | SeenReply, DestinationNat | SeenReply, out receivedCount).FindAll(IsOpen);
+
+    public static IPEndPoint SourceOf(byte[] message) =>
+        EndpointOf(NetlinkAttributes.OfNetfilter(message, OriginalTuple), isSource: true)!;
 
     public static void DeleteFlow(this NetlinkSocket socket, Flow flow)
     {
@@ -55,6 +67,13 @@ internal static class Conntrack
         var messages = socket.Send();
         receivedCount = messages.Count;
         return [.. messages.Where(message => (StatusOf(message) & mask) == status).Select(Parse).OfType<Flow>()];
+    }
+
+    private static bool IsOpen(Flow flow)
+    {
+        const byte established = 3, closeWait = 5;
+        var tcp = NetlinkAttributes.Find(NetlinkAttributes.OfNetfilter(flow.Message, ProtocolInfo), 1);
+        return NetlinkAttributes.Find(tcp, 1) is [>= established and <= closeWait];
     }
 
     private static uint StatusOf(byte[] message) =>

@@ -61,6 +61,42 @@ public sealed class NftablesRulesTests
             AssertArrives(second, 3);
         });
 
+    [Theory]
+    [InlineData(AddressFamily.InterNetwork)]
+    [InlineData(AddressFamily.InterNetworkV6)]
+    public void Only_the_connections_through_the_Service_that_an_endpoint_has_left_are_aborted(AddressFamily family) =>
+        InOwnNetwork(rules =>
+        {
+            var peer = IPNetwork.Parse("127.1.0.0/24");
+            using var pod = new TcpListener(IPAddress.Parse("127.1.0.5"), 80);
+            pod.Start();
+            var left = new DnatRule(ClusterIp, DnatRule.Tcp, 80, [(IPEndPoint)pod.LocalEndpoint]);
+            var kept = left with { Port = 81 };
+            rules.Set("services", Range, [left, kept]);
+            using Socket orphan = Connect(left), other = Connect(kept);
+            var orphans = new OrphanedConnections(
+                () => rules.Wanted, _ => peer, _ => null, TimeProvider.System, NullLogger.Instance);
+            Assert.Empty(orphans.FindPeers());
+
+            rules.Set("services", Range, [left with { Targets = [] }, kept]);
+            Assert.Equal(peer, Assert.Single(orphans.FindPeers()));
+            orphans.Abort([peer]);
+
+            var error = Assert.ThrowsAny<SocketException>(() => orphan.Receive(new byte[1]));
+            Assert.Equal(SocketError.ConnectionAborted, error.SocketErrorCode);
+            Assert.Equal(1, other.Send([1]));
+            Assert.Empty(orphans.FindPeers());
+
+            Socket Connect(DnatRule rule)
+            {
+                var socket = new Socket(family, SocketType.Stream, ProtocolType.Tcp);
+                socket.ReceiveTimeout = TimeoutMilliseconds;
+                if (family == AddressFamily.InterNetworkV6) socket.DualMode = true;
+                socket.Connect(ClusterIp, rule.Port);
+                return socket;
+            }
+        });
+
     [Fact]
     public void An_unanswered_connection_moves_on_when_its_node_is_unreachable_and_an_established_one_stays() =>
         InOwnNetwork(rules =>
