@@ -33,6 +33,22 @@ public static class HostAddresses
     /// <inheritdoc cref="WireGuardLink.FindObstacle"/>
     public static string? FindEncryptionObstacle() => WireGuardLink.FindObstacle();
 
+    /// <summary>Returns why an address cannot become the floating one, with the remedy, or null.</summary>
+    public static async Task<string?> FindFloatingObstacleAsync(string address, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var link = FloatingLink.Find(address);
+            Keepalived.RequireSupport();
+            var isUsed = await TunnelProbe.PingAsync(link.Address, [], cancellationToken);
+            return isUsed ? "a host already responds to it; choose an unused address" : null;
+        }
+        catch (IOException failure)
+        {
+            return failure.Message;
+        }
+    }
+
     /// <inheritdoc cref="HostLinks.Of"/>
     public static (string Name, IPNetwork Subnet)? LinkOf(IPAddress address) => HostLinks.Of(address);
 

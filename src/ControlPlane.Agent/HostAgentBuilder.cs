@@ -134,6 +134,8 @@ internal sealed class HostAgentBuilder(
     private void AddFeatures(
         HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter, LogRetention retention)
     {
+        components.Add(
+            new FloatingController(_client, host.Network, _data, () => runner.IsShuttingDown, tasks, _time, _logger));
         components.Add(CreateImageCollector());
         var recorder = components.Add(new UsageRecorder(
             meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger));

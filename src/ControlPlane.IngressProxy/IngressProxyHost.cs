@@ -42,6 +42,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     private readonly IngressForwarder _forwarder;
     private readonly IngressCertificates _certificates;
     private readonly AcmeResponder _acme;
+    private readonly NodeHealth _health;
     private readonly IngressListener _http, _https;
     private PortHandover? _handover;
     private List<Uri>? _servers;
@@ -57,8 +58,10 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         _forwarder = new(time, logger) { Acme = _acme };
         _forwarder.Rules.SecretOf = _certificates.SourceOf;
         _forwarder.Rules.HttpsPort = HttpsPort;
-        _http = new(_forwarder.HandleAsync, null, time) { Inherit = InheritAsync };
-        _https = new(_forwarder.HandleAsync, CertificateFor, time) { Inherit = InheritAsync };
+        _health = new(time);
+        var handler = _health.Before(_forwarder.HandleAsync);
+        _http = new(handler, null, time) { Inherit = InheritAsync };
+        _https = new(handler, CertificateFor, time) { Inherit = InheritAsync };
     }
 
     /// <summary>Serves until canceled.</summary>
@@ -117,6 +120,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         var services = group.Watch(Service.Resource);
         var slices = group.Watch(EndpointSlice.Resource);
         var node = group.Watch(new ResourceKey(Node.Resource, null, _pod.NodeName));
+        var peers = group.Watch(Node.Resource, new(null, FloatingAddress.CandidateSelector), isRelevant: _ => false);
         var servers = group.Watch(new ResourceKey(Endpoints.Resource, "default", "kubernetes"));
         var synced = group.WhenSynced(cancellationToken);
         var ingresses = new ClaimWatches(group);
@@ -144,6 +148,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             }
 
             if (node.Views<Node>() is not [var own]) continue;
+            _health.SetNodes(own, peers.Views<Node>());
             if (_handover is null)
             {
                 // A successor shares the connections as soon as it listens, so it needs the certificates first.

@@ -39,6 +39,9 @@ internal sealed class HostNetworking(
     private readonly Lock _starting = new();
     private readonly NetworkCache _cache = new(data);
     private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
+    private ImmutableArray<DnatRule> _loadBalancers = [.. new NetworkCache(data).LoadBalancers];
+    private IPAddress? _floatingAddress;
+    private DnatRule? _floatingApi;
     private bool _isRestored;
     private bool _hasTunnel;
     private bool _needsForwarding;
@@ -168,8 +171,27 @@ internal sealed class HostNetworking(
         lock (_starting)
         {
             _cache.Save(rules);
-            if (_isRestored && _range is { } range) _rules.Set("load-balancers", range, rules);
+            _loadBalancers = rules;
+            if (_isRestored && _range is { } range) ApplyLoadBalancers(range);
         }
+    }
+
+    /// <summary>Serves the load balancers, and the API if it has a rule, on the floating address too.</summary>
+    /// <param name="address">Null unless this node may hold one.</param>
+    /// <exception cref="IOException">The update failed.</exception>
+    public void SetFloatingAddress(IPAddress? address, DnatRule? api)
+    {
+        lock (_starting)
+        {
+            if (_range is not { } range || (address ?? _floatingAddress) is null) return;
+            Restore(range);
+            _floatingAddress = address;
+            _floatingApi = api;
+            EnableIpForwarding();
+            ApplyLoadBalancers(range);
+        }
+
+        _used.TrySetResult();
     }
 
     /// <summary>Updates the routes to pods on other nodes.</summary>
@@ -367,7 +389,7 @@ internal sealed class HostNetworking(
                     _rules.Adopt("services", range, table.Rules);
                 }
 
-                _rules.Adopt("load-balancers", range, [.. _cache.LoadBalancers]);
+                _rules.Adopt("load-balancers", range, _loadBalancers);
                 if (!_hasTunnel && _cache.Nodes is { } nodes) ApplyNodes(nodes, isAdopted: false);
             }
             catch (IOException)
@@ -375,6 +397,14 @@ internal sealed class HostNetworking(
                 // The same failure occurs with live data and is logged then.
             }
         }
+    }
+
+    private void ApplyLoadBalancers(IPNetwork range)
+    {
+        var rules = _loadBalancers.ToBuilder();
+        if (_floatingApi is not null) rules.Add(_floatingApi);
+        if (_floatingAddress is { } ip) rules.AddRange(_loadBalancers.Select(one => one with { Address = ip }));
+        _rules.Set("load-balancers", range, rules.ToImmutable());
     }
 
     private void ApplyNodes(IReadOnlyList<Node> nodes, bool isAdopted, bool? isEncrypted = null)

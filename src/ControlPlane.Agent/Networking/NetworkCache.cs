@@ -58,6 +58,13 @@ internal sealed class NetworkCache(string data)
         set => _writer.Write(PathOf("external-ips"), new JsonObject { ["ranges"] = value.Setting });
     }
 
+    /// <summary>Null unless this node may hold the floating address.</summary>
+    public FloatingPlan? Floating
+    {
+        get => CacheFile.Read(PathOf("floating-address"), json => json) is { } json ? FloatingPlan.Read(json) : null;
+        set => _writer.Write(PathOf("floating-address"), value?.ToJson() ?? []);
+    }
+
     /// <summary>The UIDs of the running pods whose host ports exceeded their budget.</summary>
     public IReadOnlyCollection<string> PodsWithoutHostPorts
     {

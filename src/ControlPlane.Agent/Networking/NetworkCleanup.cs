@@ -13,6 +13,7 @@ internal static class NetworkCleanup
     /// <exception cref="NetlinkException">Something could not be removed.</exception>
     public static void Run(string data)
     {
+        new Keepalived(data).Stop();
         var cache = new NetworkCache(data);
         if (File.Exists(NftablesRules.ProxyMarkerOf(data))) RemoveLocalRoutes(data, cache);
 

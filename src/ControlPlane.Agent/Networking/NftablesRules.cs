@@ -289,16 +289,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         batch.AddTable();
         AddDnatRules(batch, [.. forwards.Where(forward => !IsRejecting(forward))]);
         AddRejectRules(batch, [.. forwards.Where(IsRejecting)]);
-
-        // Pods must not reach sockets that listen only on the host's loopback.
-        const int rawPriority = -300;
-        batch.AddChain("guard", "filter", NetfilterHook.Prerouting, rawPriority);
-        batch.AddRule("guard", rule =>
-        {
-            rule.RequireDestination(Loopback);
-            rule.RequireNotFromLoopback();
-            rule.Drop();
-        });
+        AddHostGuard(batch, range);
 
         // Masquerade hairpin traffic. A pod that reaches itself through a Service would otherwise reply to itself
         // directly.
@@ -343,6 +334,39 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         var canary = batch.AddCanary();
         batch.Commit();
         _canary = canary;
+    }
+
+    private void AddHostGuard(NftablesBatch batch, IPNetwork range)
+    {
+        // Pods must not reach sockets that listen only on the host's loopback.
+        const int rawPriority = -300;
+        batch.AddChain("guard", "filter", NetfilterHook.Prerouting, rawPriority);
+        batch.AddRule("guard", rule =>
+        {
+            rule.RequireDestination(Loopback);
+            rule.RequireNotFromLoopback();
+            rule.Drop();
+        });
+
+        // VRRP has no authentication. Masquerading would give a pod the node's address, and a raw socket can claim any.
+        DropVrrpIf(rule => rule.RequireSource(range));
+        foreach (var prefix in TunnelGuard.PodLinks)
+        {
+            DropVrrpIf(rule =>
+            {
+                rule.RequireInputPrefix(prefix);
+                rule.RequireNoReversePath();
+            });
+        }
+
+        void DropVrrpIf(Action<NetlinkMessage> require) => batch.AddRule("guard", rule =>
+        {
+            const byte vrrp = 112;
+            rule.RequireProtocol(vrrp);
+            foreach (var pods in _clusterPodCidrs) rule.RequireDestination(pods, isIn: false);
+            require(rule);
+            rule.Drop();
+        });
     }
 
     private static void AddDnatRules(NftablesBatch batch, IReadOnlyList<DnatRule> forwards)

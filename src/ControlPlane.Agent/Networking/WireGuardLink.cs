@@ -1,5 +1,3 @@
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Net;
 using System.Text;
 using ControlPlane.Agent.Linux;
@@ -22,8 +20,6 @@ internal sealed class WireGuardLink(string keyPath)
 
     private const string Tool = "wg", Daemon = "wireguard-go";
     private const int KeyBytes = 32;
-
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     private Dictionary<IPNetwork, string> _keys = [];
     private string? _privateKey;
@@ -139,37 +135,10 @@ internal sealed class WireGuardLink(string keyPath)
         }
     }
 
-    // The programs print less than a pipe holds.
     private static string Run(string program, string[] arguments, string input = "")
     {
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-
-        // With it, wireguard-go's daemon would keep the pipes open.
-        start.Environment.Remove("LOG_LEVEL");
-        try
-        {
-            using var process = Process.Start(start)!;
-            process.StandardInput.Write(input);
-            process.StandardInput.Close();
-            if (!process.WaitForExit(Timeout))
-            {
-                process.Kill();
-                throw new IOException($"{program} did not exit within {Timeout.TotalSeconds} s");
-            }
-
-            if (process.ExitCode == 0) return process.StandardOutput.ReadToEnd().Trim();
-            var lines = $"{process.StandardError.ReadToEnd()}{process.StandardOutput.ReadToEnd()}".Trim().Split('\n');
-            throw new IOException($"{program} {arguments[0]} failed: {lines[^1]}");
-        }
-        catch (Win32Exception)
-        {
-            throw new IOException(program == Tool ? "`wg` is missing; install the package wireguard-tools"
-                : "this kernel has no WireGuard; install its module, or the package wireguard-go");
-        }
+        var whenMissing = program == Tool ? "`wg` is missing; install the package wireguard-tools"
+            : "this kernel has no WireGuard; install its module, or the package wireguard-go";
+        return NetworkTool.Run(program, arguments, whenMissing, input);
     }
 }

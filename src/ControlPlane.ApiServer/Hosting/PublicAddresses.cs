@@ -1,6 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
@@ -26,10 +28,10 @@ public sealed class PublicAddresses(IReplicatedStore store)
     public IEnumerable<string> HostsOf(string address)
     {
         var map = Find(Key);
-        return new[] { EntryOf(map, NameEntry), EntryOf(map, address) }.OfType<string>();
+        return new[] { EntryOf(map, NameEntry), EntryOf(map, address), FloatingHost() }.OfType<string>();
     }
 
-    /// <summary>Lists the name, the public addresses, and the servers' own.</summary>
+    /// <summary>Lists the name, the public addresses, the floating address, and the servers' own.</summary>
     internal void AddHeader(HttpResponse response)
     {
         var map = Find(Key);
@@ -38,11 +40,32 @@ public sealed class PublicAddresses(IReplicatedStore store)
         [
             .. servers.Select(one => (EntryOf(map, NameEntry), one.Port)),
             .. servers.Select(one => (EntryOf(map, one.Host), one.Port)),
+            FloatingEndpoint(),
             .. servers.Select(one => ((string?)one.Host, one.Port)),
         ];
         var usable = all.Where(one => one.Host is not (null or "0.0.0.0") && IsValidHost(one.Host)).Distinct();
         response.Headers[ServerListHeaders.Response] =
             string.Join(',', usable.Select(one => $"{one.Host}:{one.Port}"));
+    }
+
+    private string? FloatingHost() =>
+        FloatingAddress.Of(store.Latest.Switches()) is { } host && IsValidHost(host) ? host : null;
+
+    // Without a host, unless every node that may hold the address serves the API on it.
+    private (string? Host, int Port) FloatingEndpoint()
+    {
+        if (FloatingHost() is not { } host) return default;
+        var prefix = ObjectKeys.Prefix(Node.Resource, null);
+        var ports = new HashSet<int?>();
+        foreach (var record in store.Latest.Range(prefix, ObjectKeys.EndOf(prefix)))
+        {
+            if (MetadataReader.Labels(record.Value.Span)?.ContainsKey(BuiltInIngress.NodeLabel) != true) continue;
+            var node = StoredObjects.ToObject(Node.Resource, record).As<Node>();
+            if (!FloatingAddress.IsCandidate(node)) continue;
+            ports.Add(FloatingAddress.CanHold(node, host) ? FloatingReport.Of(node)?.ApiPort : null);
+        }
+
+        return ports.ToList() is [{ } port] ? (host, port) : default;
     }
 
     private static string? EntryOf(JsonObject? map, string entry) =>

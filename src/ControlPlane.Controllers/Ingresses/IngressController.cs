@@ -33,6 +33,7 @@ internal static class IngressController
         controller.WakeOn(Lease.Resource, lease => ClaimRecord.IsRecord(lease.Namespace, lease.Name));
         controller.WakeOn(IngressClassView.Resource, _ => true);
         controller.WakeOn(Namespace.Resource, _ => true);
+        controller.WakeOn(Node.Resource, node => FloatingReport.Of(node.As<Node>()) is not null);
         controller.WakeOn(ConfigMap.Resource, map => map.Name == ClusterFeature.Key.Name);
         foreach (var kind in own) controller.WakeOn(kind, one => BuiltInIngress.IsProxyObject(one.Namespace, one.Name));
         var ingresses = context.Informers.For(IngressView.Resource);

@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -48,6 +49,9 @@ internal sealed class IngressStatuses
                 + $"and run: kubectl label node NAME {BuiltInIngress.NodeLabel}=true"));
         }
 
+        var floating = FloatingAddress.Of(world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+        LoadBalancerIngress? shared = null;
+
         // During a restart, a node has two proxies with the same address.
         var isLeaving = proxies.Metadata.IsBeingDeleted || proxies.Metadata.Uid == memory.DeletedProxies;
         foreach (var pod in world.OwnedBy<Pod>(proxies).OrderBy(pod => pod.Spec.NodeName, StringComparer.Ordinal))
@@ -56,7 +60,12 @@ internal sealed class IngressStatuses
             _reportedAddresses.Add(address);
             var isServing = pod.IsReady && pod.IsAlive && !isLeaving;
             if (isServing && !_addresses.Exists(other => Same(address, other))) _addresses.Add(address);
+            if (floating is null || world.Get<Node>(null, pod.Spec.NodeName ?? "") is not { } node) continue;
+            _reportedAddresses.Add(address with { Ip = floating });
+            if (isServing && FloatingAddress.CanHold(node, floating)) shared ??= address with { Ip = floating };
         }
+
+        if (shared is not null) _addresses = [shared];
     }
 
     /// <summary>Returns whether the status was written by this controller and not by another.</summary>

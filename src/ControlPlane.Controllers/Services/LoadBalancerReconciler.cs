@@ -1,4 +1,5 @@
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Views;
@@ -11,7 +12,7 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
     public static string Name => "load-balancer-controller";
 
     public static Interest Interest => Interest.For<Service>(one => one.UsesDefaultLoadBalancer || HasOurStatus(one))
-        .Watches<Node>((node, _) => ServicesOn(node));
+        .Watches<Node>(AffectedBy).Watches<ConfigMap>();
 
     public Plan Reconcile(Service resource, World world)
     {
@@ -20,6 +21,7 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
             .Where(node => ServicesOn(node).Contains(name) && node.IsReady)
             .SelectMany(node => node.Status.Addresses.Where(address => address.Type == "InternalIP").Take(1))
             .Select(address => new LoadBalancerIngress(address.Address)).Distinct().ToList();
+        if (addresses.Count > 0 && FloatingAddressOf(resource, name, world) is { } shared) addresses = [new(shared)];
         if (addresses.Count == 0 && !HasOurStatus(resource)) return new();
         var conditions = resource.Status?.Conditions?.ToList() ?? [];
         if (addresses.Count == 0) conditions.RemoveAll(IsOurs);
@@ -39,6 +41,19 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
         return new Plan().SetStatus(resource, resource with { Status = status },
             new Dictionary<string, string?> { [ExposedStatus.Annotation] = null });
     }
+
+    // Any candidate can become the holder, so all must have opened the ports. With `Local`, that changes too often.
+    private static string? FloatingAddressOf(Service service, ObjectName name, World world)
+    {
+        var address = FloatingAddress.Of(world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+        if (address is null || service.Spec.ExternalTrafficPolicy == "Local") return null;
+        var candidates = world.All<Node>().Where(one => one.IsReady && FloatingAddress.CanHold(one, address)).ToList();
+        return candidates.Count > 0 && candidates.TrueForAll(node => ServicesOn(node).Contains(name)) ? address : null;
+    }
+
+    // A change of the floating address's setting shows in the candidates' reports.
+    private static IEnumerable<ObjectName> AffectedBy(Node node, World world) => FloatingReport.Of(node) is null
+        ? ServicesOn(node) : world.All<Node>().Append(node).SelectMany(ServicesOn).Distinct();
 
     private static bool IsOurs(Condition condition) => condition.Type == ExposedStatus.ServedCondition;
 

@@ -21,6 +21,8 @@ internal static class AgentRules
         SurveyRule.OfNodes("kernel", DoctorCheck.Kernel, ContainersLimited),
         SurveyRule.OfNodes("disk-pressure", DoctorCheck.Disks, DiskPressure),
         SurveyRule.OfNodes("pod-network", DoctorCheck.Network, SilentPeers, HasReachedAll),
+        SurveyRule.OfNodes("floating-address", DoctorCheck.Network, FloatingAddressRules.Of,
+            (node, _) => node.Agent is { Error: null }),
         SurveyRule.ForDoctorOnly("tunnel-senders", DoctorCheck.Network, DroppedSenders,
             because: "anyone on the Internet could cause a message"),
         SurveyRule.ForDoctorOnly("tunnel-mtu", DoctorCheck.Network, FragmentingPaths,

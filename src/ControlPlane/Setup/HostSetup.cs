@@ -91,6 +91,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
             _host = (_host with { IngressOutdatedSince = null }).Save();
         }
 
+        await new FloatingSteps(network, local, terminal).RunAsync(request.FloatingAddress, request.Timeout, stop);
         PrintNextSteps(agent.IsUpgrade);
     }
 

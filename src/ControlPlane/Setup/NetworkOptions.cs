@@ -30,6 +30,12 @@ internal sealed class NetworkOptions
             + "addresses).",
         HelpName = "wireguard|none",
     };
+    private readonly Option<string?> _floating = new("--floating-address")
+    {
+        Description = "Unused IPv4 address on the ingress nodes' network segment, which keepalived holds on a healthy "
+            + "one, or `none`.",
+        HelpName = "ADDRESS",
+    };
 
     public NetworkOptions(Command command)
     {
@@ -37,6 +43,7 @@ internal sealed class NetworkOptions
         command.Add(_name);
         command.Add(_api);
         command.Add(_encryption);
+        command.Add(_floating);
     }
 
     public SetupRequest Apply(SetupRequest request, ParseResult parsed)
@@ -60,8 +67,15 @@ internal sealed class NetworkOptions
             throw new InputException($"--pod-encryption {encryption}: specify wireguard or none");
         }
 
+        var floating = parsed.GetValue(_floating);
+        if (floating is not (null or SetupRequest.None) && !IsUnicast(floating))
+        {
+            throw new InputException($"--floating-address {floating}: specify an IPv4 address, such as 10.0.0.100");
+        }
+
         return request with
         {
+            FloatingAddress = floating,
             PublicAddress = address,
             PublicName = name,
             Encryption = encryption,

@@ -47,10 +47,7 @@ internal sealed class NetworkSteps(SetupState host, Cluster cluster, Terminal te
         if (wanted == PodEncryption.WireGuard)
         {
             var nodes = await cluster.Client.ListAsync<Node>(new ListQuery(), stop);
-            var other = nodes.Find(node => node.Metadata.Name != host.Name && node.Spec.PodCIDR is not null
-                && node.Status.NodeInfo?.KubeletVersion != $"v{Product.Version}");
-            var obstacle = other is null ? HostAddresses.FindEncryptionObstacle()
-                : $"node {other.Metadata.Name} runs another version; upgrade all hosts first";
+            var obstacle = FindOtherVersion(nodes) ?? HostAddresses.FindEncryptionObstacle();
             if (obstacle is not null) throw new UserException($"--pod-encryption {wanted}: {obstacle}");
         }
 
@@ -63,6 +60,14 @@ internal sealed class NetworkSteps(SetupState host, Cluster cluster, Terminal te
         if (wanted is null) return;
         await SetAsync(ClusterFeature.Key, PodEncryption.Setting, wanted, stop);
         terminal.Out.WriteLine($"Encryption of pod traffic between hosts: {wanted}");
+    }
+
+    /// <summary>Returns an error if another node with a pod network may not know this release's settings.</summary>
+    public string? FindOtherVersion(List<Node> nodes)
+    {
+        var other = nodes.Find(node => node.Metadata.Name != host.Name && node.Spec.PodCIDR is not null
+            && node.Status.NodeInfo?.KubeletVersion != $"v{Product.Version}");
+        return other is null ? null : $"node {other.Metadata.Name} runs another version; upgrade all hosts first";
     }
 
     /// <summary>Removes the Node's ExternalIP, which an agent without one leaves as it is.</summary>
@@ -86,7 +91,8 @@ internal sealed class NetworkSteps(SetupState host, Cluster cluster, Terminal te
         return new() { [BuiltInIngress.HttpAnnotation] = http, [BuiltInIngress.HttpsAnnotation] = https };
     }
 
-    private async Task SetAsync(ResourceKey key, string entry, string? value, CancellationToken stop)
+    /// <summary>Sets or removes one entry of a ConfigMap, which is created if necessary.</summary>
+    public async Task SetAsync(ResourceKey key, string entry, string? value, CancellationToken stop)
     {
         var map = await cluster.Client.FindAsync<ConfigMap>(key, stop);
         if (map?.Data?.GetValueOrDefault(entry) == value) return;

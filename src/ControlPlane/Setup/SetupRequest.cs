@@ -28,6 +28,8 @@ internal sealed record SetupRequest(
 
     public string? Encryption { get; init; }
 
+    public string? FloatingAddress { get; init; }
+
     /// <summary>Returns null if none was given, or if its file is gone and the host no longer needs it.</summary>
     public async Task<JoinToken?> ReadTokenAsync(SetupState? saved, Terminal terminal, CancellationToken stop)
     {
@@ -110,6 +112,11 @@ internal sealed record SetupRequest(
         {
             throw new InputException("this host is a node; give --public-name, --public-api and --pod-encryption "
                 + "to a server");
+        }
+
+        if (!host.IsServer && FloatingAddress is not null)
+        {
+            throw new InputException("this host is a node; give --floating-address to a server");
         }
 
         var outside = PublicAddress ?? host.PublicAddress;

@@ -27,13 +27,8 @@ internal static class RouteMessages
     }
 
     /// <summary>Returns the IPv4 addresses of all links. Sends the batch.</summary>
-    public static HashSet<IPAddress> ListAddresses(this NetlinkSocket socket)
-    {
-        const int getAddress = 22, dump = 0x300, headerBytes = 8, local = 2;
-        socket.Add("list addresses", getAddress, dump, new NetlinkMessage([Ipv4, 0, 0, 0, 0, 0, 0, 0]));
-        return [.. socket.Send().Select(reply => NetlinkAttributes.Find(reply.AsSpan(headerBytes), local).ToArray())
-            .Where(address => address.Length > 0).Select(address => new IPAddress(address))];
-    }
+    public static HashSet<IPAddress> ListAddresses(this NetlinkSocket socket) =>
+        [.. DumpAddresses(socket).Select(LocalAddressOf).OfType<IPAddress>()];
 
     /// <summary>Creates a VXLAN link, down and with learning disabled.</summary>
     public static void AddVxlan(
@@ -168,6 +163,18 @@ internal static class RouteMessages
             new NetlinkMessage([Ipv4, AddressBits, 0, 0, .. BitConverter.GetBytes(link)]).Put(2, bytes).Put(1, bytes));
     }
 
+    /// <summary>Removes an address from the links that have it without a subnet. Sends the batch.</summary>
+    public static void RemoveSingleAddress(this NetlinkSocket socket, IPAddress address)
+    {
+        const int deleteAddress = 21;
+        foreach (var reply in DumpAddresses(socket))
+        {
+            if (reply[1] != AddressBits || !address.Equals(LocalAddressOf(reply))) continue;
+            socket.Add($"remove address {address}", deleteAddress, 0, new NetlinkMessage(reply));
+            socket.Send();
+        }
+    }
+
     /// <summary>Adds a link-scope route to a single address.</summary>
     /// <param name="isExclusive">Whether to fail if the route already exists.</param>
     public static void AddRoute(this NetlinkSocket socket, IPAddress to, int link, bool isExclusive = false)
@@ -211,5 +218,19 @@ internal static class RouteMessages
     {
         const byte mainTable = 254, staticProtocol = 4, unicast = 1;
         return [Ipv4, (byte)bits, 0, 0, mainTable, staticProtocol, scope, unicast, flags, 0, 0, 0];
+    }
+
+    private static List<byte[]> DumpAddresses(NetlinkSocket socket)
+    {
+        const int getAddress = 22, dump = 0x300;
+        socket.Add("list addresses", getAddress, dump, new NetlinkMessage([Ipv4, 0, 0, 0, 0, 0, 0, 0]));
+        return socket.Send();
+    }
+
+    private static IPAddress? LocalAddressOf(byte[] reply)
+    {
+        const int headerBytes = 8, local = 2;
+        var bytes = NetlinkAttributes.Find(reply.AsSpan(headerBytes), local);
+        return bytes.IsEmpty ? null : new IPAddress(bytes);
     }
 }

@@ -82,11 +82,16 @@ internal static class NftablesExpressions
         rule.CompareRange(BytesOf(first), BytesOf(last));
     }
 
-    /// <summary>Matches a protocol and an inclusive range of destination ports.</summary>
-    public static void RequirePorts(this NetlinkMessage rule, byte protocol, int first, int last)
+    public static void RequireProtocol(this NetlinkMessage rule, byte protocol)
     {
         rule.LoadMeta(Register1, Protocol);
         rule.Compare([protocol]);
+    }
+
+    /// <summary>Matches a protocol and an inclusive range of destination ports.</summary>
+    public static void RequirePorts(this NetlinkMessage rule, byte protocol, int first, int last)
+    {
+        rule.RequireProtocol(protocol);
         rule.Load(Register1, TransportHeader, 2, 2);
         rule.CompareRange(BytesOf((uint)first)[2..], BytesOf((uint)last)[2..]);
     }

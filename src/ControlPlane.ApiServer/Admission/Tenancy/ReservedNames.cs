@@ -71,6 +71,7 @@ internal static class ReservedNames
         new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),
         new(Node.Resource, Node.AgentAnnotation, ReservedFor.Agent),
         new(Node.Resource, PodEncryption.KeyAnnotation, ReservedFor.Agent),
+        new(Node.Resource, FloatingReport.Annotation, ReservedFor.Agent),
         new(Node.Resource, ExposedStatus.NodeAnnotation, ReservedFor.Agent),
         new(Node.Resource, RevocableCapacity.Annotation, ReservedFor.Agent),
     ];

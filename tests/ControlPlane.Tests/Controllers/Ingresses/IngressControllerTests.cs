@@ -220,6 +220,26 @@ public sealed class IngressControllerTests
         Assert.Contains(holder, Assert.Single(_events, one => one.Reason == "PortUnavailable").Message);
     }
 
+    [Theory]
+    [InlineData("10.0.0.100:6443 standby", "10.0.0.100")]
+    [InlineData("10.0.0.100 `keepalived` is missing", "10.0.0.1")]
+    [InlineData("10.0.0.99 holder", "10.0.0.1")]
+    public void The_floating_address_is_published_only_if_a_proxys_node_can_hold_it(string report, string expected)
+    {
+        var features = Features(isIsolated: true);
+        var node = new ObjectMeta
+        {
+            Name = "n",
+            Labels = Map(BuiltInIngress.NodeLabel, "true"),
+            Annotations = Map(FloatingReport.Annotation, report),
+        };
+        Apply(IngressOf("blue", "web", age: 1, "a.test"), new Node { Metadata = node },
+            ProxyPod(isReady: true) with { Spec = new() { NodeName = "n" } },
+            features with { Data = Map("ingress", "true").Add(FloatingAddress.Setting, "10.0.0.100") });
+        var addresses = _world.Get<IngressView>("blue", "web")!.Status!.LoadBalancer!.Ingress!;
+        Assert.Equal(expected, Assert.Single(addresses).Ip);
+    }
+
     private Lease LeaseWith(string key, string value)
     {
         var lease = _world.Get<Lease>(ProxyName.Namespace, ProxyName.Name)!;
