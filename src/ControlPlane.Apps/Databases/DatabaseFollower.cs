@@ -1,10 +1,12 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Rules;
 using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 using ControlPlane.Platform;
@@ -13,8 +15,9 @@ namespace ControlPlane.Apps.Databases;
 
 /// <summary>Waits until a database's pod has the current template and is ready, and explains a failure.</summary>
 /// <param name="onPoll">Such as the renewal of a lock.</param>
+/// <param name="setName">A member's StatefulSet, or null for that of a single instance.</param>
 internal sealed class DatabaseFollower(
-    ReleaseContext context, DatabaseEngine engine, Func<CancellationToken, Task> onPoll)
+    ReleaseContext context, DatabaseEngine engine, Func<CancellationToken, Task> onPoll, string? setName = null)
 {
     // A normal start passes through several states that are not worth a line.
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(15);
@@ -23,12 +26,43 @@ internal sealed class DatabaseFollower(
         ? $"it has {replicas} replicas; run `kubectl scale statefulset {set.Text("metadata", "name")} --replicas 1`"
         : null;
 
+    /// <summary>Returns the ready pod of a single instance, or the primary of three members, or null.</summary>
+    public static async Task<Pod?> FindServingAsync(AppStore store, DatabaseEngine engine, CancellationToken stop)
+    {
+        var pods = await PodsOfAsync(store, engine, stop);
+        if (pods.Exists(pod => DatabaseMembers.MemberOf(pod.Metadata) is not null))
+        {
+            return DatabaseMembers.PrimaryOf(pods);
+        }
+
+        return pods.Find(pod => pod.IsReady && pod.Metadata.Name == $"{AppDatabase.NameOf(store.Name, engine)}-0");
+    }
+
+    public static Task<List<Pod>> PodsOfAsync(AppStore store, DatabaseEngine engine, CancellationToken stop) =>
+        store.Client.ListAsync<Pod>(
+            new(store.Namespace, $"{AppLabels.App}={store.Name},{AppLabels.Database}={engine.Name}"), stop);
+
+    /// <summary>Waits for the end of a failover.</summary>
+    public async Task<Pod> WaitForPrimaryAsync(CancellationToken stop)
+    {
+        var primary = await Poll.UntilAsync(FindAsync, pod => pod is not null,
+            ProcessFollower.PollInterval * 2, context.Timeout, TimeProvider.System, stop);
+        return primary ?? throw new UserException($"{engine.Name} failed: --timeout {Durations.Exact(context.Timeout)} "
+            + "has passed, and it has no primary; see `controlplane app status`");
+
+        async Task<Pod?> FindAsync()
+        {
+            await onPoll(stop);
+            return await FindServingAsync(context.Store, engine, stop);
+        }
+    }
+
     /// <param name="replacedUid">A pod that is about to be deleted.</param>
     /// <exception cref="UserException">It failed or timed out. The message ends in the last log lines.</exception>
     public async Task WaitAsync(CancellationToken stop, string? replacedUid = null)
     {
         var store = context.Store;
-        var name = AppDatabase.NameOf(store.Name, engine);
+        var name = setName ?? AppDatabase.NameOf(store.Name, engine);
         Pod? pod = null;
         string? failure = null;
         string? shown = null;

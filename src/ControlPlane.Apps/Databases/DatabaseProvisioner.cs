@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
@@ -52,6 +53,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
             await CreateMissingAsync(store, database, stop, isDryRun: true);
             await store.WriteAsync(
                 store.KeyOf(StatefulSet.Resource, database.Name), database.StatefulSetOf, stop, isDryRun: true);
+            if (database.Settings.IsReplicated) await MemberPreflight.ValidateAsync(store, database, stop);
         }
     }
 
@@ -86,7 +88,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         {
             var running = AppDatabase.Find(current, database.Engine);
             var isUnchanged = JsonNode.DeepEquals(running?.Settings.Document, database.Settings.Document);
-            if (changesOnlyConfig && isUnchanged && await FindPodAsync(database, stop) is not { IsReady: true })
+            if (changesOnlyConfig && isUnchanged && !await AcceptsWritesAsync(database, stop))
             {
                 context.Error.WriteLine($"warning: {database.Engine.Name} is down, so no release process runs; see "
                     + "`controlplane app status`");
@@ -101,6 +103,8 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     /// <returns>The database with the defaults of its claim.</returns>
     private async Task<AppDatabase> StartAsync(AppDatabase declared, CancellationToken stop)
     {
+        var group = new MemberGroup(context, held, declared.Members, stop);
+        var image = declared.Settings.IsReplicated ? await new MemberPreflight(group, declared).RunAsync() : null;
         await CreateMissingAsync(Store, declared, stop, isDryRun: false);
         var claim = await Store.Client.GetAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
         var database = declared.On(claim.ToDocument());
@@ -112,14 +116,17 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
 
         // The size comes first, because a full database cannot start. A claim can grow only once it is bound.
         var isBound = claim.As<PersistentVolumeClaim>().Status.Phase == ClaimPhase.Bound;
-        var hasGrown = isBound && await ResizeAsync(database, claim, stop);
-        if (hasGrown && await FindPodAsync(database, stop) is { IsReady: false } failing)
+        await GrowAsync(database, claim, $"{database.Name}-0", stop);
+        foreach (var member in DatabaseMembers.Added.Where(_ => database.Settings.IsReplicated))
         {
-            // Its next attempt could be minutes away.
-            await Store.Client.DeleteIfExistsAsync(failing, stop);
+            if (await Store.FindOwnAsync(group.ClaimKeyOf(member), stop) is not { } added) continue;
+            await GrowAsync(database, added, group.Objects.PodOf(member), stop);
         }
 
-        await _rollout.RunAsync(database.Engine, database.StatefulSetOf, stop);
+        var members = new MemberProvisioner(group, database);
+        if (image is not null) await members.RunThreeAsync(image);
+        else if (database.Engine == DatabaseEngine.Postgres) await members.RunOneAsync();
+        else await _rollout.RunAsync(database.Engine, database.StatefulSetOf, stop);
         if (!isBound) await ResizeAsync(database, claim, stop);
         var patch = new JsonObject();
         patch.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{database.Version}";
@@ -141,8 +148,23 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         }
     }
 
-    private Task<Pod?> FindPodAsync(AppDatabase database, CancellationToken stop) =>
-        Store.Client.FindAsync<Pod>(Store.Namespace, $"{database.Name}-0", stop);
+    private async Task GrowAsync(AppDatabase database, ResourceObject claim, string pod, CancellationToken stop)
+    {
+        var isBound = claim.As<PersistentVolumeClaim>().Status.Phase == ClaimPhase.Bound;
+        var hasGrown = isBound && await ResizeAsync(database, claim, stop);
+        if (hasGrown && await Store.Client.FindAsync<Pod>(Store.Namespace, pod, stop) is { IsReady: false } failing)
+        {
+            // Its next attempt could be minutes away.
+            await Store.Client.DeleteIfExistsAsync(failing, stop);
+        }
+    }
+
+    private async Task<bool> AcceptsWritesAsync(AppDatabase database, CancellationToken stop)
+    {
+        var pods = await DatabaseFollower.PodsOfAsync(Store, database.Engine, stop);
+        if (!database.Settings.IsReplicated) return pods.Exists(pod => pod.IsReady);
+        return DatabaseMembers.PrimaryOf(pods) is not null && pods.Count(pod => pod.IsReady) > 1;
+    }
 
     // A claim gets its version label once the database has started, so a first attempt that failed pins nothing.
     private static async Task RequireSameVersionAsync(AppStore store, AppDatabase database, CancellationToken stop)

@@ -14,10 +14,12 @@ namespace ControlPlane.Apps.Databases;
 internal sealed class DatabaseRollout(ReleaseContext context, ReleaseLock held)
 {
     /// <param name="change">Gets the stored StatefulSet, or null.</param>
-    public async Task RunAsync(DatabaseEngine engine, Func<JsonObject?, JsonObject> change, CancellationToken stop)
+    /// <param name="setName">A member's StatefulSet, or null for that of a single instance.</param>
+    public async Task RunAsync(
+        DatabaseEngine engine, Func<JsonObject?, JsonObject> change, CancellationToken stop, string? setName = null)
     {
         var store = context.Store;
-        var key = store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(store.Name, engine));
+        var key = store.KeyOf(StatefulSet.Resource, setName ?? AppDatabase.NameOf(store.Name, engine));
         JsonObject? before = null;
         var written = (await store.WriteAsync(key, WithUndo, stop)).ToDocument();
         var hasChanged = Differs(written);
@@ -30,7 +32,7 @@ internal sealed class DatabaseRollout(ReleaseContext context, ReleaseLock held)
 
         try
         {
-            await new DatabaseFollower(context, engine, held.KeepAsync).WaitAsync(stop);
+            await new DatabaseFollower(context, engine, held.KeepAsync, setName).WaitAsync(stop);
         }
         catch (Exception failure) when (failure is UserException or ApiException && hasChanged && before is not null)
         {

@@ -65,7 +65,9 @@ internal sealed record DatabaseEngine
 
     public IReadOnlyList<(string Name, string Value)> Environment { get; init; } = [];
 
-    public string Start => $"{DatabaseScripts.Read("lock")}\n{Script("start")}";
+    public string Start => this == Postgres
+        ? $"{DatabaseScripts.Read("lock")}\n{Script("data")}\n{Script("start")}"
+        : $"{DatabaseScripts.Read("lock")}\n{Script("start")}";
 
     public string? PreStop => DatabaseScripts.Find($"{Name}-pre-stop");
 

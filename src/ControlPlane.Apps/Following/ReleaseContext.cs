@@ -11,4 +11,7 @@ internal sealed record ReleaseContext(
 {
     /// <summary>Null if the caller has no way to pods. Only their agents check new ones then.</summary>
     public PodRequester? Requester { get; init; }
+
+    /// <summary>Null for the dashboard, whose releases change no database.</summary>
+    public IPodTools? Tools { get; init; }
 }

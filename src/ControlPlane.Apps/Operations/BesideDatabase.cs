@@ -71,6 +71,7 @@ internal sealed class BesideDatabase(DatabaseSession live, CancellationToken sto
     private async Task<JsonObject> NewPodAsync()
     {
         var set = (await Store.Client.GetAsync(Store.KeyOf(StatefulSet.Resource, SetName), stop)).ToDocument();
+        if (live.Members is { } members) MemberTemplate.ToSingle(set, members);
         DatabaseTemplate.Update(set, live.Engine);
         var container = DatabaseTemplate.ContainerOf(set, live.Engine);
         DatabaseTemplate.SetVariable(container, DatabaseEngine.ArchiveVariable, "");

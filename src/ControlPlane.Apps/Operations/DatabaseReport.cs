@@ -30,7 +30,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
     public static JsonObject CellsOf(JsonObject row) => new()
     {
         ["database"] = row.Text("database"),
-        ["state"] = row.Text("state"),
+        ["state"] = row.Text("state") + (row.TextOrNull("primary") is { } primary ? $", primary {primary}" : ""),
         ["used"] = row.Number("usedBytes") is { } used ? ByteSize.Format(used) : "<unknown>",
         ["size"] = row.TextOrNull("size"),
         ["connections"] = row.Number("connections") is { } count ? $"{count}" : "<unknown>",
@@ -70,7 +70,8 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
             ["lastBackup"] = backup is null ? null : Timestamps.Format(backup.Metadata.CreationTimestamp),
         };
         var warnings = new List<string>();
-        if (DatabaseFollower.ReplicaProblemOf(set) is { } problem) warnings.Add(problem);
+        if (database.Members is { } members) warnings.AddRange(await AddMembersAsync(row, members));
+        else if (DatabaseFollower.ReplicaProblemOf(set) is { } problem) warnings.Add(problem);
         else if (!isReady && pod is not null)
         {
             var cause = ProcessFollower.FailureOf(pod, name) ?? ProcessFollower.WaitingReasonOf(pod, name);
@@ -82,11 +83,53 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
             warnings.Add($"it has the scripts of an earlier release; run `controlplane app db restart {name}`");
         }
 
-        var lines = pod?.IsReady == true ? await MeasureAsync(database) : [];
+        var lines = await MeasureAsync(database);
         if (long.TryParse(lines.ElementAtOrDefault(0), out var usedKib)) row["usedBytes"] = usedKib * 1024;
         if (long.TryParse(lines.ElementAtOrDefault(1), out var connections)) row["connections"] = connections;
         row.SetTexts("warnings", [.. warnings, .. lines.Skip(2)]);
         return row;
+    }
+
+    /// <returns>The warnings.</returns>
+    private async Task<List<string>> AddMembersAsync(JsonObject row, MemberObjects objects)
+    {
+        var engine = DatabaseEngine.Postgres;
+        if (await OrNullAsync(DatabaseFollower.PodsOfAsync(app.Store, engine, stop)) is not { } pods) return [];
+        var primary = DatabaseMembers.PrimaryOf(pods);
+        var warnings = new List<string>();
+        var members = new JsonArray();
+        foreach (var member in DatabaseMembers.All)
+        {
+            var pod = pods.Find(one => one.Metadata.Name == objects.PodOf(member));
+            var isReady = pod is { IsReady: true, IsAlive: true };
+            members.Add((JsonNode)new JsonObject
+            {
+                ["name"] = member,
+                ["pod"] = objects.PodOf(member),
+                ["node"] = pod?.Spec.NodeName,
+                ["ready"] = isReady,
+            });
+            if (pod is null) warnings.Add($"member {member} has no pod; if that lasts, deploy again");
+            else if (!isReady)
+            {
+                var cause = ProcessFollower.FailureOf(pod, engine.Name) ?? ProcessFollower.WaitingReasonOf(pod, "");
+                warnings.Add($"member {member}: {cause?.TrimEnd('.')}. If its node or disk is lost for good, run: "
+                    + objects.RebuildCommandOf(member));
+            }
+        }
+
+        row["members"] = members;
+        row["primary"] = primary is null ? null : DatabaseMembers.MemberOf(primary.Metadata);
+        row["state"] = warnings.Count == 0 ? "ready" : "degraded";
+        if (primary is null) row["state"] = "down";
+        else if (warnings.Count > 1) warnings.Add("writes wait until a standby is ready");
+        if (await new PatroniState(app.Store, objects, stop).FindRestoreAsync() is not null)
+        {
+            warnings.Add("a restore has suspended failovers; if its command was interrupted, run "
+                + "`controlplane app db restart postgres`");
+        }
+
+        return warnings;
     }
 
     private async Task<string[]> MeasureAsync(DatabaseSession database)
@@ -96,6 +139,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         timeout.CancelAfter(MeasurementTimeout);
         try
         {
+            if (!await database.TrySelectPodAsync(timeout.Token)) return [];
             await database.RunAsync("status", [], Stream.Null, output, "", timeout.Token);
         }
         catch (Exception failure) when (failure is UserException or ApiException or OperationCanceledException)

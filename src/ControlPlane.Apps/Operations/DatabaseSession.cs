@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -14,6 +15,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
@@ -27,12 +29,18 @@ namespace ControlPlane.Apps.Operations;
 /// <summary>A command's access to one database of an app, which need no longer be in <c>Appfile.yaml</c>.</summary>
 internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, string Claim)
 {
+    // Chosen once, so that all steps of an import run in one member.
+    private string? _primary;
+
+    /// <summary>Null for a single instance.</summary>
+    public MemberObjects? Members { get; private init; }
+
     /// <summary>What an import or a restore deletes, for a confirmation.</summary>
     public string CurrentData => $"the current data of {Engine.Name} of {Store.Namespace}/{Store.Name}";
 
     private AppStore Store => App.Store;
 
-    private ResourceKey PodKey => Store.KeyOf(Pod.Resource, $"{AppDatabase.NameOf(Store.Name, Engine)}-0");
+    private ResourceKey PodKey => Store.KeyOf(Pod.Resource, _primary ?? $"{AppDatabase.NameOf(Store.Name, Engine)}-0");
 
     public static async Task<DatabaseSession> OpenAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
     {
@@ -40,7 +48,9 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         var set = await app.Store.FindOwnAsync(key, stop) ?? throw Missing(app.Store, engine);
         var volume = set.ToDocument().Items("spec", "template", "spec", "volumes")
             .FirstOrDefault(one => one.Text("name") == "data");
-        return new(app, engine, volume.Text("persistentVolumeClaim", "claimName"));
+        var claim = volume.Text("persistentVolumeClaim", "claimName");
+        var members = new MemberObjects(app.Store.Name, app.Store.Namespace, claim);
+        return new(app, engine, claim) { Members = MemberTemplate.IsMember(set.ToDocument()) ? members : null };
     }
 
     /// <summary>Keeps the password, so that the app's URL also leads to a new database.</summary>
@@ -48,8 +58,8 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     {
         var store = app.Store;
         var keys = new List<ResourceKey>();
-        foreach (var resource in (ResourceDescriptor[])
-            [Service.Resource, StatefulSet.Resource, PersistentVolumeClaim.Resource, NetworkPolicyView.Resource])
+        foreach (var resource in (ResourceDescriptor[])[Service.Resource, StatefulSet.Resource,
+            PersistentVolumeClaim.Resource, NetworkPolicyView.Resource, ConfigMap.Resource])
         {
             keys.AddRange((await store.ListAsync(resource, stop)).Where(IsPart).Select(one => one.Key));
         }
@@ -57,6 +67,8 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         if (keys.Count == 0) throw Missing(store, engine);
         var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
         foreach (var key in keys) await store.DeleteAsync(key, stop);
+        var members = new MemberObjects(store.Name, store.Namespace, Claim: "");
+        if (engine == DatabaseEngine.Postgres) await new PatroniState(store, members, stop).DeleteAsync();
         await held.UnlockAsync(stop);
 
         // The next deploy needs the names.
@@ -112,18 +124,15 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     /// <summary>Restarts the database, with the scripts of this release.</summary>
     public async Task RestartAsync(CancellationToken stop)
     {
-        var held = await (await App.ReleaserAsync(stop)).LockAsync(stop);
-        try
-        {
-            await new DatabaseRollout(await App.ContextAsync(stop), held).RunAsync(Engine, Restarted, stop);
-        }
-        catch (Exception failure) when (failure is UserException or ApiException)
-        {
-            await held.UnlockAsync(stop);
-            throw;
-        }
+        await WithLockAsync((context, held) => Members is null
+            ? new DatabaseRollout(context, held).RunAsync(Engine, Restarted, stop)
+            : RestartMembersAsync(new MemberGroup(context, held, Members, stop)), stop);
 
-        await held.UnlockAsync(stop);
+        async Task RestartMembersAsync(MemberGroup group)
+        {
+            await new MemberRecovery(group).ResumeAsync(Restarted);
+            await group.RollOutAllAsync(Restarted);
+        }
 
         JsonObject Restarted(JsonObject? set)
         {
@@ -132,6 +141,30 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
             annotations[AppVersion.RestartAnnotation] = TimeProvider.System.GetUtcNow().UtcDateTime.ToString("O");
             return set;
         }
+    }
+
+    /// <param name="confirm">Called before anything changes.</param>
+    public async Task RebuildAsync(string member, Func<Task> confirm, CancellationToken stop)
+    {
+        if (!DatabaseMembers.All.Contains(member))
+        {
+            throw new InputException($"\"{member}\" is not a member; use a, b or c, as in `controlplane app status`");
+        }
+
+        if (Members is null)
+        {
+            throw new UserException($"{Engine.Name} has no replicas to copy from; use `controlplane app db restore`");
+        }
+
+        await RecoverAsync(Members, recovery => recovery.RebuildAsync(member, confirm), stop);
+        App.Terminal.Out.WriteLine($"Rebuilt member {member}");
+    }
+
+    /// <summary>Directs the scripts to the pod that serves the app. Returns false if there is none.</summary>
+    public async Task<bool> TrySelectPodAsync(CancellationToken stop)
+    {
+        _primary = (await DatabaseFollower.FindServingAsync(Store, Engine, stop))?.Metadata.Name;
+        return _primary is not null;
     }
 
     /// <summary>Waits until the database is ready, and restarts it first if its scripts are outdated.</summary>
@@ -181,7 +214,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     /// <summary>Has a running database archive its newest commits, so that a restore can reach them.</summary>
     public async Task FlushArchiveAsync(CancellationToken stop)
     {
-        if (await Store.Client.FindAsync<Pod>(Store.Namespace, PodKey.Name, stop) is not { IsReady: true }) return;
+        if (!await TrySelectPodAsync(stop)) return;
         try
         {
             App.Terminal.Out.WriteLine("archiving the newest commits");
@@ -212,12 +245,36 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         var old = await Store.Client.FindAsync(PodKey, stop);
         var spec = RestoreSpecOf(Claim, backup ?? PreviousClaim.NameOf(Claim));
         spec["replace"] = true;
-        await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
-        await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
+        await (Members is null ? CopyAsync() : RecoverAsync(Members, one => one.RestoreAsync(CopyAsync), stop));
 
         // A pod without a node is not replaced.
         await WaitAsync(old?.As<Pod>().IsBound == true ? old.Uid : null, stop);
         App.Terminal.Out.WriteLine($"Restored {Engine.Name}");
+
+        async Task CopyAsync()
+        {
+            await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
+            await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
+        }
+    }
+
+    private Task RecoverAsync(MemberObjects members, Func<MemberRecovery, Task> run, CancellationToken stop) =>
+        WithLockAsync((context, held) => run(new MemberRecovery(new MemberGroup(context, held, members, stop))), stop);
+
+    private async Task WithLockAsync(Func<ReleaseContext, ReleaseLock, Task> run, CancellationToken stop)
+    {
+        var held = await (await App.ReleaserAsync(stop)).LockAsync(stop);
+        try
+        {
+            await run(await App.ContextAsync(stop), held);
+        }
+        catch (Exception failure) when (failure is UserException or ApiException or InputException)
+        {
+            await held.UnlockAsync(stop);
+            throw;
+        }
+
+        await held.UnlockAsync(stop);
     }
 
     private static UserException Missing(AppStore store, DatabaseEngine engine) =>
@@ -227,9 +284,12 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     public static string NewId() => RandomNumberGenerator.GetHexString(8, lowercase: true);
 
-    public async Task WaitAsync(string? replacedUid, CancellationToken stop) =>
-        await new DatabaseFollower(await App.ContextAsync(stop), Engine, _ => Task.CompletedTask)
-            .WaitAsync(stop, replacedUid);
+    public async Task WaitAsync(string? replacedUid, CancellationToken stop)
+    {
+        var follower = new DatabaseFollower(await App.ContextAsync(stop), Engine, _ => Task.CompletedTask);
+        if (Members is null) await follower.WaitAsync(stop, replacedUid);
+        else _primary = (await follower.WaitForPrimaryAsync(stop)).Metadata.Name;
+    }
 
     /// <summary>Runs one of the engine's scripts in the pod.</summary>
     /// <param name="consequence">Ends the message of a failure.</param>

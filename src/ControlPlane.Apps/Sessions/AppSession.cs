@@ -14,6 +14,9 @@ namespace ControlPlane.Apps.Sessions;
 /// <summary>A command's access to one app.</summary>
 internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Terminal, TimeSpan Timeout)
 {
+    /// <summary>The value of <c>--registries</c>, if the command has that flag.</summary>
+    public string? Registries { get; init; }
+
     public async Task<AppReleaser> ReleaserAsync(CancellationToken stop) => new(await ContextAsync(stop));
 
     public async Task<ReleaseContext> ContextAsync(CancellationToken stop)
@@ -27,6 +30,7 @@ internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Term
         return new(Store, Cluster.Logs, user, Terminal.Out, Terminal.Error, Timeout)
         {
             Requester = new ForwardedRequest(Cluster.Connection).SendAsync,
+            Tools = new PodTools(this),
         };
     }
 

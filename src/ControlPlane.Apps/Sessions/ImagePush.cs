@@ -42,6 +42,19 @@ internal static class ImagePush
         terminal.Out.WriteLine($"Pushed {target} ({ByteSize.Format(bytes)} uploaded)");
     }
 
+    /// <param name="flag">The value of <c>--registries</c>, or null for that of its variable.</param>
+    public static RegistryAddresses ParseMirrors(string? flag)
+    {
+        try
+        {
+            return RegistryAddresses.Parse(flag ?? Environment.GetEnvironmentVariable("CONTROLPLANE_REGISTRIES") ?? "");
+        }
+        catch (FormatException wrong)
+        {
+            throw new InputException($"--registries: {wrong.Message}");
+        }
+    }
+
     /// <exception cref="InputException">The name is invalid.</exception>
     public static ImageReference ParseName(string flag, string text)
     {

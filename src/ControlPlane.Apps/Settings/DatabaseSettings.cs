@@ -38,7 +38,10 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         new("scheme", value => value.Text() is "postgres" or "postgresql", "postgres or postgresql"),
         new("extra", value => AreNames(value, ExtraName()),
             $"at most {NamesMax} names of lowercase letters and digits, such as [cache, queue]"),
+        new("replicas", value => value.Number() is 1 or 3, "1 or 3"),
     ];
+
+    public bool IsReplicated => Document.Number("replicas") == 3;
 
     public List<string> Extensions => Document.Texts("extensions");
 

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Settings;
 
@@ -41,6 +42,10 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
     /// <summary>The names of further databases in the same server.</summary>
     public List<string> Extra => Settings.Extra ?? (PredatesRoles ? [] : Settings.DetectedExtra);
 
+    public bool IsSuperuser => PredatesRoles || (Settings.IsSuperuser ?? IsSuperuserByDefault);
+
+    public MemberObjects Members => new(App, Namespace, Claim);
+
     private bool IsSuperuserByDefault { get; init; } = true;
 
     public static string NameOf(string app, DatabaseEngine engine) => $"{app}-{engine.Name}";
@@ -72,7 +77,20 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
     }
 
     /// <summary>Returns the objects of a first deploy, without the Secret.</summary>
-    public IEnumerable<JsonObject> NewObjects() => [NewClaim(), NewPolicy(), NewService(), StatefulSetOf(null)];
+    public IEnumerable<JsonObject> NewObjects()
+    {
+        var set = StatefulSetOf(null);
+        var service = NewService();
+        List<JsonObject> objects = [NewClaim(), NewPolicy(), service, set];
+        if (!Settings.IsReplicated) return objects;
+        MemberTemplate.ToFirst(set, Members, history: "chosen-by-the-deploy");
+        service["spec"]!["selector"]![DatabaseMembers.RoleLabel] = DatabaseMembers.Primary;
+        objects.AddRange(Members.NewAccess().Select(one => one.Document));
+        objects.AddRange(Members.ConfigMapNames.Select(Members.NewConfigMap));
+        objects.AddRange(DatabaseMembers.Added.Select(member => Members.NewClaim(member, NewClaim())));
+        objects.AddRange(DatabaseMembers.Added.Select(member => MemberTemplate.CopyFor(member, set, Members)));
+        return objects;
+    }
 
     /// <param name="tlsPem">A certificate and its key, or null.</param>
     public JsonObject NewSecret(string password, string? tlsPem)
@@ -145,8 +163,7 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
         if (HasChanged("image")) container["image"] = Settings.Image;
         if (HasChanged("cpu")) AppVersion.SetCpu(container, Settings.CpuRequest);
         if (HasChanged("memory")) AppVersion.SetMemory(container, Settings.MemoryRequest, Settings.MemoryLimit);
-        var isSuperuser = PredatesRoles || (Settings.IsSuperuser ?? IsSuperuserByDefault);
-        DatabaseTemplate.SetVariable(container, "APP_ROLE", isSuperuser ? "" : "nosuperuser");
+        DatabaseTemplate.SetVariable(container, "APP_ROLE", IsSuperuser ? "" : "nosuperuser");
         DatabaseTemplate.SetVariable(container, "EXTENSIONS", string.Join(' ', Settings.Extensions));
         var extra = Extra.Distinct().Select(name => $"app_{name}");
         DatabaseTemplate.SetVariable(container, "EXTRA_DATABASES", string.Join(' ', extra));
@@ -160,6 +177,13 @@ internal sealed record AppDatabase(string App, string Namespace, DatabaseSetting
         }
 
         return set;
+    }
+
+    /// <summary>Whether a StatefulSet was last written for the declared image.</summary>
+    public bool HasImage(JsonObject set)
+    {
+        var applied = set.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation);
+        return JsonNode.Parse(applied ?? "{}").Text("image") == Settings.Image;
     }
 
     private JsonObject NewStatefulSet()

@@ -10,7 +10,7 @@ namespace ControlPlane.Apps.Versions;
 internal static class DatabaseTemplate
 {
     /// <summary>Raise it with every change of a script that is part of the template.</summary>
-    public const int Revision = 2;
+    public const int Revision = 3;
 
     /// <summary>The scripts of a later release are not outdated.</summary>
     public static bool IsOutdated(JsonObject set)
@@ -36,9 +36,11 @@ internal static class DatabaseTemplate
         var annotations = set.Object("spec", "template")!.Metadata().ObjectOrNew("annotations");
         annotations[DatabaseAnnotations.Scripts] = $"{Revision}";
         var container = ContainerOf(set, engine);
-        SetCommand(container, engine.Start);
-        SetCommand(container.ObjectOrNew("startupProbe").ObjectOrNew("exec"), engine.Probe);
-        if (engine.PreStop is { } preStop)
+        var isMember = MemberTemplate.IsMember(set);
+        SetCommand(container, isMember ? DatabaseMemberScripts.Start : engine.Start);
+        var probe = container.ObjectOrNew(isMember ? "readinessProbe" : "startupProbe");
+        SetCommand(probe.ObjectOrNew("exec"), isMember ? DatabaseMemberScripts.Probe : engine.Probe);
+        if ((isMember ? DatabaseMemberScripts.PreStop : engine.PreStop) is { } preStop)
         {
             SetCommand(container.ObjectOrNew("lifecycle").ObjectOrNew("preStop").ObjectOrNew("exec"), preStop);
         }

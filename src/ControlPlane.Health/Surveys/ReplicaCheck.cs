@@ -5,7 +5,7 @@ using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;
 
-/// <summary>Names the workloads whose replicas share one node, as the dashboard's overview does.</summary>
+/// <summary>Names the workloads whose replicas share one node, and the databases that lack a member.</summary>
 internal static class ReplicaCheck
 {
     private static readonly string[] Kinds =
@@ -34,7 +34,7 @@ internal static class ReplicaCheck
 
     private static IEnumerable<Finding> Find(List<ClusterItem> items, DateTimeOffset now) =>
         from problem in new ClusterSnapshot(items, now).Problems
-        where problem.Rank == ProblemRank.AtRisk
+        where problem.Rank == ProblemRank.AtRisk || DatabaseProblems.Includes(problem)
         let about = problem.About
         select new Finding(DoctorCheck.Replicas, IsError: false,
             $"{about.Resource.Singular} {about.Namespace}/{about.Name}: {problem.Reason}", $"run: {problem.Command}");

@@ -5,11 +5,13 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Health.Objects;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
@@ -53,7 +55,8 @@ internal sealed class ClaimMonitor(ControllerContext context)
                 var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
                 states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
             }
-            else if (node is not null && !DisposableClaims.Includes(claim.Metadata))
+            else if (node is not null && !DisposableClaims.Includes(claim.Metadata)
+                && !DatabaseMembers.IsAdded(claim.Metadata))
             {
                 var state = ScheduleState.OfUnscheduled(backups, context.Time.GetUtcNow());
                 if (state.IsMissing) states.Add(($"{item.Namespace}/{item.Name}", state));
@@ -69,6 +72,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
            let claim = item.As<PersistentVolumeClaim>()
            let node = _volumes.Cache.Get(null, claim.Spec.VolumeName ?? "")?.As<PersistentVolume>().LocalNode
            where node is not null && _nodes.Cache.Get(null, node) is null && !DisposableClaims.Includes(claim.Metadata)
+           where RebuildCommandOf(item) is null
            select $"{item.Namespace}/{item.Name}",
     ];
 
@@ -144,8 +148,13 @@ internal sealed class ClaimMonitor(ControllerContext context)
         foreach (var pod in PodsOf(claim).Where(pod => IsNews(pod, advice))) Warn(pod, "VolumeNodeLost", advice);
     }
 
-    private static string RemedyFor(ResourceObject claim, IEnumerable<VolumeBackup> backups)
+    // Null unless the claim is that of a database's member.
+    private string? RebuildCommandOf(ResourceObject claim) =>
+        PodsOf(claim).Select(pod => DatabaseProblems.RebuildCommandOf(pod.As<Pod>().Metadata)).FirstOrDefault();
+
+    private string RemedyFor(ResourceObject claim, IEnumerable<VolumeBackup> backups)
     {
+        if (RebuildCommandOf(claim) is { } rebuild) return $"copy the data from the primary: {rebuild}";
         var name = $"{claim.Namespace}/{claim.Name}";
         if (LostClaims.RecoveryCommandOf(name) is { } command) return $"recover the database: {command}";
         return backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)

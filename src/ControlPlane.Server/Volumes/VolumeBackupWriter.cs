@@ -4,6 +4,8 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Client;
 using ControlPlane.Platform;
@@ -20,6 +22,8 @@ internal sealed class VolumeBackupWriter(
     // A volume that takes this long to read would most likely change again.
     private static readonly TimeSpan RetryPeriod = TimeSpan.FromMinutes(15);
 
+    private static readonly TimeSpan FailoverTime = TimeSpan.FromMinutes(1);
+
     private readonly IResourceClient _client = operation.Client;
     private readonly CancellationToken _stop = operation.Stop;
     private readonly string _claim = operation.Item.As<VolumeBackup>().Spec.Claim;
@@ -28,9 +32,10 @@ internal sealed class VolumeBackupWriter(
     public async Task<JsonObject> RunAsync(SemaphoreSlim slots)
     {
         var claim = await _client.GetAsync<PersistentVolumeClaim>(operation.Namespace, _claim, _stop);
-        var volume = await operation.Objects.VolumeOfAsync(claim);
+        var (source, primary) = await SourceOfAsync(claim);
+        var volume = await operation.Objects.VolumeOfAsync(source);
         await agents.ProbeAsync(volume);
-        var hooks = new BackupHooks(operation, _claim);
+        var hooks = new BackupHooks(operation, source.Metadata.Name);
         var hookOutput = "";
         var subPath = await hooks.RunAsync(
             async (pod, container, script) => hookOutput = await agents.RunHookAsync(pod, container, script));
@@ -53,7 +58,7 @@ internal sealed class VolumeBackupWriter(
 
         if (WalFile.StartIn(hookOutput) is { } first && operation.Progress.Missed is null)
         {
-            await MarkAsBaseAsync(file, volume, first);
+            await MarkAsBaseAsync(file, DatabaseVolumes.ChainOf(volume, primary), first);
         }
 
         return new()
@@ -81,10 +86,26 @@ internal sealed class VolumeBackupWriter(
         return await BackupsIn(team).PruneAsync(_client, team, newest);
     }
 
-    private async Task MarkAsBaseAsync(string file, PersistentVolume volume, long firstSegment)
+    // The claim of a replicated database stands for that of its primary.
+    private async Task<(PersistentVolumeClaim Claim, Pod? Primary)> SourceOfAsync(PersistentVolumeClaim claim)
+    {
+        var members = await Poll.UntilAsync(() => operation.Objects.DatabasePodsOfAsync(claim),
+            pods => !IsReplicated(pods) || DatabaseMembers.PrimaryOf(pods.Select(one => one.Pod)) is not null,
+            TimeSpan.FromSeconds(1), FailoverTime, operation.Time, _stop);
+        if (!IsReplicated(members)) return (claim, null);
+        var primary = DatabaseMembers.PrimaryOf(members.Select(one => one.Pod))
+            ?? throw new VolumeCopyException("the database has no primary; see `controlplane app status`");
+        var name = members.Find(one => ReferenceEquals(one.Pod, primary)).Claim;
+        return (await _client.GetAsync<PersistentVolumeClaim>(operation.Namespace, name, _stop), primary);
+
+        static bool IsReplicated(List<(Pod Pod, string Claim)> pods) =>
+            pods.Exists(one => DatabaseVolumes.HistoryOf(one.Pod) is not null);
+    }
+
+    private async Task MarkAsBaseAsync(string file, string chain, long firstSegment)
     {
         var marker = new WalFile(BackupName.Parse(file)!.Time, owner.Id, WalFile.HashOf(_claim),
-            WalFile.HashOf(volume.Metadata.Uid), firstSegment, Last: null);
+            chain, firstSegment, Last: null);
         using var storage = settings.StorageOf(WalFile.PrefixOf(await NamespaceAsync()));
         using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{file}\n"));
         await storage.WriteAsync(marker.Name, content, _stop);

@@ -220,7 +220,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             var claim = await client.FindAsync<PersistentVolumeClaim>(team.Metadata.Name, target.Claim, _stop);
             var volume = claim?.Spec.VolumeName is [_, ..] name
                 ? await client.FindAsync<PersistentVolume>(null, name, _stop) : null;
-            _recovery = await WalRecovery.FindAsync(settings, owner, team, target, volume, _stop);
+            var pod = claim is null ? null : (await operation.Objects.DatabasePodsOfAsync(claim)).FirstOrDefault().Pod;
+            _recovery = await WalRecovery.FindAsync(settings, owner, team, target, volume, pod, _stop);
             _warnings.Add(_recovery.Warning);
             return new() { File = _recovery.BaseFile };
         }

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
@@ -16,6 +17,13 @@ internal sealed class VolumeObjects(IResourceClient client, CancellationToken st
 
     public async Task<List<Pod>> PodsOfAsync(string @namespace, string claim) =>
         (await client.ListAsync<Pod>(new(@namespace), stop)).FindAll(pod => Uses(pod, claim));
+
+    /// <inheritdoc cref="DatabaseVolumes.PodsOf"/>
+    public async Task<List<(Pod Pod, string Claim)>> DatabasePodsOfAsync(PersistentVolumeClaim claim)
+    {
+        var pods = await client.ListAsync<Pod>(new(claim.Metadata.Namespace, AppLabels.Database), stop);
+        return DatabaseVolumes.PodsOf(claim, name => pods.Find(pod => pod.Metadata.Name == name));
+    }
 
     /// <exception cref="VolumeCopyException">The claim has no local volume.</exception>
     public async Task<PersistentVolume> VolumeOfAsync(PersistentVolumeClaim claim)

@@ -1,14 +1,13 @@
 using System.Collections.Concurrent;
-using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Apps.Engines;
-using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
@@ -39,6 +38,7 @@ internal sealed class WalArchiver(
 
     // By the claim's UID.
     private readonly ConcurrentDictionary<string, string> _problems = [];
+    private readonly ConcurrentDictionary<string, (string? History, long Timeline)> _basesStarted = [];
     private Dictionary<string, WalShipper> _shippers = [];
 
     /// <summary>Starts a round for each namespace that has none running. Only one task may call it.</summary>
@@ -47,11 +47,13 @@ internal sealed class WalArchiver(
     public List<string> Start(TaskSupervisor tasks, VolumeBackupSettings? settings)
     {
         if (settings is null) return [];
-        var claims = _claims.Cache.All().Where(claim => PodOf(claim) is not null).ToList();
+        var claims = _claims.Cache.All().Where(claim => PodsOf(claim).Count > 0).ToList();
         var teams = claims.ToLookup(claim => claim.Namespace!);
         _shippers = teams.ToDictionary(
             team => team.Key, team => _shippers.GetValueOrDefault(team.Key) ?? new WalShipper(context.Time));
-        foreach (var uid in _problems.Keys.Except(claims.Select(claim => claim.Uid))) _problems.TryRemove(uid, out _);
+        var uids = claims.ConvertAll(claim => claim.Uid);
+        foreach (var uid in _problems.Keys.Except(uids)) _problems.TryRemove(uid, out _);
+        foreach (var uid in _basesStarted.Keys.Except(uids)) _basesStarted.TryRemove(uid, out _);
         var now = context.Time.GetUptime();
         foreach (var team in teams)
         {
@@ -70,16 +72,17 @@ internal sealed class WalArchiver(
     }
 
     // The schedule shows that its author may create backups, and the variable that the pod's author wants the script.
-    private Pod? PodOf(ResourceObject item)
+    private List<(Pod Pod, string Claim)> PodsOf(ResourceObject item)
     {
         var claim = item.As<PersistentVolumeClaim>();
-        if (claim.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupSchedule) != true
-            || claim.Metadata.Labels?.GetValueOrDefault(AppLabels.App) is not { } app
-            || VolumeOf(item)?.LocalNode is null) return null;
-        var pod = _pods.Cache.Get(item.Namespace, $"{AppDatabase.NameOf(app, DatabaseEngine.Postgres)}-0")?.As<Pod>();
-        if (pod is not { IsReady: true, IsAlive: true } || !VolumeObjects.Uses(pod, item.Name)) return null;
-        var variables = pod.Spec.Containers.SelectMany(container => container.Env);
-        return variables.Any(variable => variable.Name == DatabaseEngine.ArchiveVariable) ? pod : null;
+        if (claim.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupSchedule) != true) return [];
+        var pods = DatabaseVolumes.PodsOf(claim, name => _pods.Cache.Get(item.Namespace, name)?.As<Pod>());
+        return pods.FindAll(one => one.Pod is { IsReady: true, IsAlive: true } && IsLocal(one.Claim)
+            && one.Pod.Spec.Containers.SelectMany(container => container.Env)
+                .Any(variable => variable.Name == DatabaseEngine.ArchiveVariable));
+
+        bool IsLocal(string name) =>
+            _claims.Cache.Get(item.Namespace, name) is { } own && VolumeOf(own)?.LocalNode is not null;
     }
 
     private PersistentVolume? VolumeOf(ResourceObject claim) =>
@@ -88,18 +91,52 @@ internal sealed class WalArchiver(
     private async Task RunAsync(
         WalShipper shipper, ResourceObject claim, VolumeBackupSettings settings, CancellationToken stop)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(RoundTimeout);
-        try
+        var pods = PodsOf(claim);
+        var primary = DatabaseMembers.PrimaryOf(pods.Select(one => one.Pod));
+
+        // A former primary may have segments left.
+        foreach (var (pod, own) in pods)
         {
-            // The claim is read after the pod, so a pod that still responds has this volume.
-            if (PodOf(claim) is not { } pod) return;
-            claim = await context.Client.GetAsync(claim.Key, stop);
+            var isServing = DatabaseVolumes.HistoryOf(pod) is null || ReferenceEquals(pod, primary);
+            if (isServing) await CoverAsync(claim, pod, ShipAsync(pod, own, RoundTimeout), stop);
+            else await ShipStandbyAsync(pod, own);
+        }
+
+        async Task ShipStandbyAsync(Pod pod, string own)
+        {
+            try
+            {
+                await ShipAsync(pod, own, StallTime);
+            }
+            catch (Exception failure) when (!stop.IsCancellationRequested)
+            {
+                // A lost standby is a problem of its own, and the primary's round reports those of the storage.
+                context.Logger.LogInformation("cannot archive the WAL of {Claim}: {Reason}", own, failure.Message);
+            }
+        }
+
+        async Task<WalShipper.Coverage> ShipAsync(Pod pod, string own, TimeSpan limit)
+        {
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+            timeout.CancelAfter(limit);
             var operation = new VolumeOperation(claim, context.Client, context.Time, timeout.Token);
+
+            // The claim is read after the pod, so a pod that still responds has this volume.
+            var current = await context.Client.GetAsync<PersistentVolumeClaim>(claim.Namespace, own, stop);
+            var volume = await operation.Objects.VolumeOfAsync(current);
             var team = await context.Client.GetAsync<Namespace>(null, claim.Namespace!, stop);
             var owner = await owners.GetAsync(context.Client, stop);
             var agents = new VolumeAgents(api, operation);
-            var coverage = await shipper.ShipAsync(operation, agents, pod, team, settings, owner);
+            return await shipper.ShipAsync(operation, agents, pod, volume, team, settings, owner);
+        }
+    }
+
+    private async Task CoverAsync(
+        ResourceObject claim, Pod pod, Task<WalShipper.Coverage> shipping, CancellationToken stop)
+    {
+        try
+        {
+            var coverage = await shipping;
             if (coverage == WalShipper.Coverage.Complete)
             {
                 _problems.TryRemove(claim.Uid, out _);
@@ -130,10 +167,21 @@ internal sealed class WalArchiver(
 
     private async Task StartBackupAsync(ResourceObject claim, Pod pod, CancellationToken stop)
     {
+        // Each failover needs one at once, however recent the last one is.
+        var timeline = (History: DatabaseVolumes.HistoryOf(pod), Number: DatabaseVolumes.TimelineOf(pod));
+        var backups = _backups.Cache.InNamespace(claim.Namespace!).Select(item => item.As<VolumeBackup>())
+            .Where(backup => backup.Spec.Claim == claim.Name).ToList();
+        if (timeline.History is not null && _basesStarted.GetValueOrDefault(claim.Uid) != timeline)
+        {
+            if (backups.Exists(backup => backup.Status.CompletionTime is null)) return;
+            await monitor.CreateBackupAsync(claim, stop);
+            _basesStarted[claim.Uid] = timeline;
+            return;
+        }
+
         // A backup that began while this volume was being filled is of the replaced one, and so predates the pod.
         var createdAt = VolumeOf(claim)?.Metadata.CreationTimestamp;
-        var last = _backups.Cache.InNamespace(claim.Namespace!).Select(item => item.As<VolumeBackup>())
-            .Where(backup => backup.Spec.Claim == claim.Name && backup.Metadata.CreationTimestamp >= createdAt)
+        var last = backups.Where(backup => createdAt is null || backup.Metadata.CreationTimestamp >= createdAt)
             .Where(backup => backup.Metadata.CreationTimestamp > pod.Metadata.CreationTimestamp)
             .MaxBy(backup => backup.Metadata.CreationTimestamp);
 

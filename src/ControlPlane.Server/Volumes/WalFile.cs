@@ -13,7 +13,7 @@ namespace ControlPlane.Server.Volumes;
 /// <param name="Time">Of a batch's last write, or the time in the name of the base backup.</param>
 /// <param name="Owner">A <see cref="BackupOwner.Id"/>.</param>
 /// <param name="Claim">The <see cref="HashOf"/> the claim's name.</param>
-/// <param name="Chain">The <see cref="HashOf"/> the volume's UID. Only one history ever writes to a volume.</param>
+/// <param name="Chain">The <see cref="HashOf"/> a history: the UID of its volume, or the ID of its members.</param>
 /// <param name="First">From <see cref="SegmentOf"/>. For a marker, the segment at which its recovery starts.</param>
 /// <param name="Last">Null for a marker.</param>
 internal sealed partial record WalFile(
@@ -24,6 +24,8 @@ internal sealed partial record WalFile(
     public long SizeBytes { get; init; }
 
     public bool IsMarker => Last is null;
+
+    public long Timeline => First >> 40;
 
     public string Name =>
         $"{Time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture)}Z-{Owner}-{Claim}-{Chain}-{First:x}"

@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Engines;
 using ControlPlane.Images.Layers;
@@ -25,9 +26,10 @@ internal sealed partial class WalRecovery(
     public string? Warning => time is null ? $"the archive ends at {chain.End:u}; any later commit is missing" : null;
 
     /// <param name="volume">The one that the target's claim has now, if any.</param>
+    /// <param name="pod">Any pod of its database.</param>
     /// <exception cref="VolumeCopyException">The archive does not reach the target.</exception>
     public static async Task<WalRecovery> FindAsync(VolumeBackupSettings settings, BackupOwner owner, Namespace team,
-        RecoveryTarget target, PersistentVolume? volume, CancellationToken stop)
+        RecoveryTarget target, PersistentVolume? volume, Pod? pod, CancellationToken stop)
     {
         var backups = new ClaimBackups(settings, owner, ClaimBackups.PrefixOf(team, target.Claim), stop);
         var bases = (await backups.CompleteAsync()).ToLookup(file => (file.Time, file.Owner));
@@ -37,7 +39,7 @@ internal sealed partial class WalRecovery(
             && (file.Owner == owner.Id || owner.Ancestors.Contains(file.Owner))
             && (!file.IsMarker || bases.Contains((file.Time, file.Owner))));
         var found = WalChain.To(target.Time, files,
-            volume is null ? null : (WalFile.HashOf(volume.Metadata.Uid), volume.Metadata.CreationTimestamp));
+            volume is null ? null : (DatabaseVolumes.ChainOf(volume, pod), volume.Metadata.CreationTimestamp));
         return new(settings, WalFile.PrefixOf(team), found, target.Time, stop)
         {
             BaseFile = backups.Prefix + bases[(found.Marker.Time, found.Marker.Owner)].First().Text,

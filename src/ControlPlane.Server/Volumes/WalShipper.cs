@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -33,13 +32,14 @@ internal sealed partial class WalShipper(TimeProvider time)
         Gap,
     }
 
-    /// <param name="operation">Its item is the claim.</param>
-    public async Task<Coverage> ShipAsync(VolumeOperation operation, VolumeAgents agents, Pod pod, Namespace team,
-        VolumeBackupSettings settings, BackupOwner owner)
+    /// <param name="operation">Its item is the claim under which the database is archived.</param>
+    /// <param name="volume">The pod's.</param>
+    public async Task<Coverage> ShipAsync(VolumeOperation operation, VolumeAgents agents, Pod pod,
+        PersistentVolume volume, Namespace team, VolumeBackupSettings settings, BackupOwner owner)
     {
         var stop = operation.Stop;
-        var volume = await operation.Objects.VolumeOfAsync(operation.Item.As<PersistentVolumeClaim>());
-        var chain = WalFile.HashOf(volume.Metadata.Uid);
+        var chain = DatabaseVolumes.ChainOf(volume, pod);
+        var timeline = DatabaseVolumes.TimelineOf(pod);
         using var storage = settings.StorageOf(WalFile.PrefixOf(team));
         var output = await SealAsync(stored: "");
         var count = 0;
@@ -54,7 +54,8 @@ internal sealed partial class WalShipper(TimeProvider time)
             output = await SealAsync(stored: name.Value);
         }
 
-        var isStale = !(time.GetUptime() - _listedAt < ListingAgeMax) || CoverageOf(chain, owner) != Coverage.Complete;
+        var isStale = !(time.GetUptime() - _listedAt < ListingAgeMax)
+            || CoverageOf(chain, timeline, owner) != Coverage.Complete;
         if (isStale || (count > 0 && Expired(team, owner).Count > 0))
         {
             // Only a current listing has the markers of the newest backups.
@@ -65,7 +66,7 @@ internal sealed partial class WalShipper(TimeProvider time)
             foreach (var file in expired) await storage.DeleteAsync(file.Name, stop);
         }
 
-        return output.Contains("dropped") ? Coverage.Gap : CoverageOf(chain, owner);
+        return output.Contains("dropped") ? Coverage.Gap : CoverageOf(chain, timeline, owner);
 
         Task<string> SealAsync(string stored) => agents.ExecAsync(pod, DatabaseEngine.Postgres.Name,
             DatabaseEngine.CommandOf(DatabaseEngine.Postgres.Script("seal"), stored));
@@ -89,12 +90,14 @@ internal sealed partial class WalShipper(TimeProvider time)
         }
     }
 
-    private Coverage CoverageOf(string chain, BackupOwner owner)
+    private Coverage CoverageOf(string chain, long timeline, BackupOwner owner)
     {
         // A restored cluster needs a base backup of its own, since its retention sees only its own markers.
         var marker = _files.Where(file => file.IsMarker && file.Chain == chain && file.Owner == owner.Id)
             .MaxBy(file => file.First);
-        if (marker is null) return Coverage.NoBase;
+
+        // A recovery does not follow a failover to its new timeline.
+        if (marker is null || marker.Timeline < timeline) return Coverage.NoBase;
         return WalChain.From(marker, _files).HasGap ? Coverage.Gap : Coverage.Complete;
     }
 

@@ -83,7 +83,13 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
     private async Task<(int Postgres, int Redis)> StartAsync()
     {
         var versions = DatabaseImages.AddTo(_pool.Registry);
-        await _pool.StartAsync("usual", "usual");
+        await StartClusterAsync(machineCount: 2);
+        return versions;
+    }
+
+    private async Task StartClusterAsync(int machineCount)
+    {
+        await _pool.StartAsync([.. Enumerable.Repeat("usual", machineCount)]);
         Directory.CreateDirectory(_pool.Scratch["checkout"]);
         Directory.CreateDirectory(_pool.Scratch["bin"]);
         foreach (var name in (string[])["controlplane", "git-remote-controlplane"])
@@ -103,8 +109,6 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
             await admin.OkAsync("create", "quota", "team", "-n", name, "--hard=requests.cpu=1,requests.memory=2Gi");
             await RunAsync($"controlplane user add dana --role edit -n {name} -o ../{name}.kubeconfig", isAdmin: true);
         }
-
-        return versions;
     }
 
     private void WriteApp(string databases)

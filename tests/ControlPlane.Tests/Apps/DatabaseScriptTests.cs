@@ -34,7 +34,11 @@ public sealed class DatabaseScriptTests
     public void No_script_of_a_pod_template_has_what_Kubernetes_expands() => Assert.All(DatabaseEngine.All, engine =>
     {
         var archive = DatabaseScripts.Find($"{engine.Name}-archive");
-        string?[] scripts = [engine.Start, engine.PreStop, engine.Probe, engine.Backup, archive];
+        string?[] scripts =
+        [
+            engine.Start, engine.PreStop, engine.Probe, engine.Backup, archive, DatabaseMemberScripts.Start,
+            DatabaseMemberScripts.PreStop, DatabaseMemberScripts.Probe,
+        ];
         Assert.DoesNotMatch(@"\$[$(]", DatabaseEngine.WithPrelude(string.Join('\n', scripts)));
     });
 }

@@ -1,6 +1,7 @@
 #!/bin/sh -e
 # Fills snapshot/ with the content of a new volume. A full volume would stop the server, so the space is checked first.
 discard snapshot
+[ ! -e pgdata/standby.signal ] || { echo 'this member is not the primary; try again'; exit 1; }
 size=`sql -c 'select ceil(sum(pg_database_size(oid)) / 1024) + 65536 from pg_database'`
 free=`free_kib`
 [ "$free" -gt "$size" ] || { echo "it needs $size KiB, and $free are free; raise databases.postgres.size"; exit 1; }

@@ -1,6 +1,8 @@
 #!/bin/sh -e
 # Deletes the batch $1, which the leader has stored. Prints "dropped" if segments were, and the name of the next batch:
 # a directory of consecutive segments that never changes. Its name ends in the time of the last write to them.
+# No backup creates the outbox of a standby, which needs one from the moment of its promotion.
+if [ -n "$HISTORY_ID" ]; then mkdir -p outbox; fi
 [ -d outbox ] || exit 0
 cd outbox
 exec 8>>lock

@@ -23,7 +23,7 @@ internal sealed class DatabaseCommand(
         controlplane app db restore postgres
         """)
     {
-        Shell(), Export(), Import(), Backup(), Restore(), Close(), Undo(), Restart(), Destroy(),
+        Shell(), Export(), Import(), Backup(), Restore(), Close(), Undo(), Restart(), Rebuild(), Destroy(),
     };
 
     private Command Shell()
@@ -150,6 +150,22 @@ internal sealed class DatabaseCommand(
 
     private Command Restart() => Define(new("restart", "Restart a database, with this release's scripts.") { _engine },
         (database, _, stop) => database.RestartAsync(stop));
+
+    private Command Rebuild()
+    {
+        var member = new Argument<string>("MEMBER") { Description = "a, b or c" };
+        var confirmation = new Confirmation(terminal);
+        var command = new Command("rebuild", "Replace a replica whose node or disk is lost with a new copy.")
+        {
+            _engine, member, confirmation.Option,
+        };
+        return Define(command, (database, parsed, stop) =>
+        {
+            var name = parsed.GetValue(member)!;
+            return database.RebuildAsync(
+                name, () => confirmation.RequireAsync(parsed, $"the volume of member {name}", stop), stop);
+        });
+    }
 
     private Command Destroy()
     {

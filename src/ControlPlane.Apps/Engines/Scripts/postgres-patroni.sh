@@ -1,0 +1,23 @@
+#!/bin/sh -e
+# Precedes the scripts that need Patroni or its Python. postgres-install.sh has put those into /app/patroni.
+patroni_root=${patroni_root:-/app/patroni}
+if [ -d "$patroni_root" ]; then
+  PATH=$PATH:$patroni_root/usr/bin
+  LD_LIBRARY_PATH=`printf '%s:' "$patroni_root"/usr/lib/*-linux-gnu "$patroni_root"/lib/*-linux-gnu`$patroni_root/lib
+  export LD_LIBRARY_PATH PYTHONPATH="$patroni_root/usr/lib/python3/dist-packages"
+fi
+# Earlier versions have no quorum mode.
+has_patroni() { python3 -m patroni --version | grep -Eq ' ([4-9]|[1-9][0-9])\.'; }
+is_primary() { [ "`sql -c 'select pg_is_in_recovery()'`" = f ]; }
+is_streaming() { [ "`sql -c 'select status from pg_stat_wal_receiver'`" = streaming ]; }
+# Sends the method $1 with the JSON $3 to the path $2 of this member's Patroni, and prints the response.
+call_patroni() {
+  python3 -c '
+import base64, http.client, os, sys
+login = base64.b64encode(("patroni:" + os.environ["API_PASSWORD"]).encode()).decode()
+connection = http.client.HTTPConnection("127.0.0.1", 8008, timeout=60)
+connection.request(*sys.argv[1:], {"Authorization": "Basic " + login})
+response = connection.getresponse()
+print(response.read().decode())
+sys.exit(response.status != 200)' "$@"
+}

@@ -1,0 +1,69 @@
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Health.Problems;
+
+namespace ControlPlane.Health.Objects;
+
+/// <summary>Finds the replicated databases that lack a standby or a primary.</summary>
+internal static class DatabaseProblems
+{
+    private const string NoStandby = "lacks a standby", NoWrites = "accepts no writes";
+
+    // A rolling restart or a failover takes less.
+    private static readonly TimeSpan Delay = TimeSpan.FromMinutes(2);
+
+    public static bool Includes(ClusterProblem problem) => problem.What is NoStandby or NoWrites;
+
+    /// <summary>Returns null unless the StatefulSet or pod is a member.</summary>
+    public static string? RebuildCommandOf(ObjectMeta part) => DatabaseMembers.MemberOf(part) is { } member
+        ? $"controlplane app db rebuild postgres {member} -a {AppOf(part)} -n {part.Namespace}" : null;
+
+    /// <summary>Replaces the problems of members, which would each count as an outage, by one per database.</summary>
+    public static void Merge(List<ClusterProblem> problems, ClusterSnapshot cluster)
+    {
+        var databases = cluster.Workloads
+            .Where(one => one.Item.View is StatefulSet && DatabaseMembers.MemberOf(one.Item.Metadata) is not null)
+            .OrderBy(one => one.Item.Key.Name, StringComparer.Ordinal)
+            .GroupBy(one => (one.Item.Key.Namespace, AppOf(one.Item.Metadata)));
+        var causes = problems.ToLookup(problem => problem.About);
+        var replaced = new HashSet<ResourceKey>();
+        var merged = new List<ClusterProblem>();
+        foreach (var members in databases)
+        {
+            if (Diagnose([.. members], causes, cluster.Now) is not { } problem) continue;
+            replaced.UnionWith(members.Select(one => one.Item.Key));
+            merged.Add(problem);
+        }
+
+        problems.RemoveAll(problem => replaced.Contains(problem.About));
+        problems.AddRange(merged);
+    }
+
+    private static ClusterProblem? Diagnose(
+        List<WorkItem> members, ILookup<ResourceKey, ClusterProblem> causes, DateTimeOffset now)
+    {
+        var ready = members.SelectMany(one => one.Pods).Where(pod => pod is { IsReady: true, IsAlive: true }).ToList();
+        var missing = DatabaseMembers.All.Except(ready.Select(pod => DatabaseMembers.MemberOf(pod.Metadata))).ToList();
+        var hasPrimary = DatabaseMembers.PrimaryOf(ready) is not null;
+        if (hasPrimary && missing.Count == 0) return null;
+
+        var acceptsWrites = hasPrimary && missing.Count == 1;
+        var sentences = missing.ConvertAll(member => $"Member {member} is not ready.");
+        if (!hasPrimary) sentences.Add("There is no primary.");
+        else sentences.Add(acceptsWrites ? "The next fault stops writes." : "Writes wait for a standby.");
+        var cause = members.Where(one => missing.Contains(DatabaseMembers.MemberOf(one.Item.Metadata)))
+            .SelectMany(one => causes[one.Item.Key]).FirstOrDefault();
+        if (cause is not null) sentences.Add(cause.Reason);
+        var first = members[0].Item;
+        var rank = acceptsWrites ? ProblemRank.ServicePartlyDown : ProblemRank.ServiceDown;
+        var command = $"controlplane app status -n {first.Key.Namespace} -a {AppOf(first.Metadata)}";
+        return new(first.Key, rank, acceptsWrites ? NoStandby : NoWrites, string.Join(' ', sentences), cause?.Output,
+            command, cause?.Since ?? now)
+        {
+            Delay = Delay,
+        };
+    }
+
+    private static string? AppOf(ObjectMeta part) => part.Labels?.GetValueOrDefault(AppLabels.App);
+}
