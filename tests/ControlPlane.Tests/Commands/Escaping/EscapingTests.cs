@@ -51,6 +51,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "app prune -a web --keep 1", "app db shell redis -a web", "app db export redis FILES/out -a web",
         "app db import redis FILES/job.yaml -a web", "app db backup redis -a web", "app db restore redis -a web",
         "app db undo redis import -a web", "app db restart redis -a web", "app db close redis -a web",
+        "app db rebuild redis b -a web",
         "app db destroy redis -a web --confirm web", "app credential -a web",
         "plugin list", "plugin describe web", "plugin logs web", "plugin rollback web", "plugin remove web",
         "user add u --role view --namespace default", "user list", "user revoke u",
