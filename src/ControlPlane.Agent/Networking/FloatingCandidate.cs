@@ -43,15 +43,22 @@ internal sealed class FloatingCandidate(
                 return null;
             }
 
+            FloatingLink link;
             try
             {
-                return Apply(plan);
+                link = SyncKeepalived(plan);
             }
             catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
             {
                 Withdraw();
                 return new(plan.Address, Error: failure.Message);
             }
+
+            // If the rules fail, they may on all nodes. The ingress needs none, so the address stays.
+            var api = ApiRuleOf(plan, link);
+            network.SetFloatingAddress(link.Address, api);
+            using var routes = NetlinkSocket.ForRoutes();
+            return new(plan.Address, api?.Port, routes.ListAddresses().Contains(link.Address));
         }
     }
 
@@ -65,7 +72,7 @@ internal sealed class FloatingCandidate(
         }
     }
 
-    private FloatingReport Apply(FloatingPlan plan)
+    private FloatingLink SyncKeepalived(FloatingPlan plan)
     {
         if (plan.ProxyPort is null)
         {
@@ -82,10 +89,7 @@ internal sealed class FloatingCandidate(
         }
 
         if (_isHealthy is not null) keepalived.SetPenalty(penalty);
-        var api = ApiRuleOf(plan, _link);
-        network.SetFloatingAddress(_link.Address, api);
-        using var routes = NetlinkSocket.ForRoutes();
-        return new(plan.Address, api?.Port, routes.ListAddresses().Contains(_link.Address));
+        return _link;
     }
 
     // An address on another link, such as the public one, must not expose an API that listens only inside.
