@@ -21,7 +21,7 @@ public sealed class VisitedCluster : IAsyncDisposable
     internal const int ReplicaCpuMilli = 100;
 
     // Three busy hosts must leave some of two cores to the visitors.
-    private const double HostCores = 0.5;
+    internal const double HostCores = 0.5;
 
     // nginx keeps connections alive, so the proxy has some to a host when it dies.
     private const string NginxSettings = """
@@ -56,6 +56,12 @@ public sealed class VisitedCluster : IAsyncDisposable
 
     internal string Output => string.Concat(Hosts.Select(host => $"{host.Name}:\n{host.Output}"));
 
+    /// <summary>The working directory of <see cref="RunAsync"/>.</summary>
+    internal Scratch Scratch => _scratch;
+
+    /// <summary>The start of all addresses. Reserved for testing (RFC 2544), beside the range of MachinePool.</summary>
+    internal string Network => $"198.19.{_id % 256}";
+
     private string Switch => $"visit{_id}";
 
     private string KubeConfig => _scratch["kubeconfig"];
@@ -65,7 +71,8 @@ public sealed class VisitedCluster : IAsyncDisposable
     /// <summary>Starts the cluster at the first call. Skips the test if a prerequisite is missing.</summary>
     internal Task EnsureStartedAsync() => _started ??= StartAsync();
 
-    internal Task BootAsync(VisitedHost host) => host.BootAsync(InitialCluster);
+    internal Task SetOffAsync(VisitedHost host, bool isOff) =>
+        isOff ? host.CutPowerAsync() : host.BootAsync(InitialCluster);
 
     internal async Task<VisitedHost> LeaderAsync()
     {
@@ -128,13 +135,13 @@ public sealed class VisitedCluster : IAsyncDisposable
     private static JsonObject? ReadinessOf(JsonObject item) =>
         item.Items("status", "conditions").FirstOrDefault(condition => condition.Text("type") == "Ready");
 
-    private static bool IsServing(JsonObject item) =>
+    internal static bool IsServing(JsonObject item) =>
         ReadinessOf(item).Text("status") == "True" && item.At("metadata", "deletionTimestamp") is null;
 
     private async Task StartAsync()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can make hosts");
-        foreach (var program in (string[])["ip", "nft", "nginx", "busybox", "mkfs.ext4", "fsfreeze", "cc"])
+        foreach (var program in (string[])["ip", "nft", "nginx", "busybox", "mkfs.ext4", "fsfreeze", "cc", "socat"])
         {
             Assert.SkipWhen(TestImage.FindBinary(program) is null, $"{program} is not installed");
         }
@@ -159,17 +166,15 @@ public sealed class VisitedCluster : IAsyncDisposable
 
     private async Task StartHostsAsync()
     {
-        // In the range that is reserved for testing (RFC 2544), beside that of MachinePool.
-        var network = $"198.19.{_id % 256}";
         foreach (var number in (int[])[1, 2, 3])
         {
-            Hosts.Add(new(number, $"{network}.{number}", Switch, _scratch[$"{number}"]));
+            Hosts.Add(new(number, $"{Network}.{number}", Switch, _scratch[$"{number}"]));
         }
 
         var created = await BinaryProcess.RunAsync("sh", _scratch.DirectoryPath, null,
         [
             "-ec", $"""
-            ip link add {Switch} address 0a:00:00:00:00:01 up type bridge; ip address add {network}.254/24 dev {Switch}
+            ip link add {Switch} address 0a:00:00:00:00:01 up type bridge; ip address add {Network}.254/24 dev {Switch}
             '{BinaryProcess.BinaryPath}' init --data seed --hosts {string.Join(',', Hosts.Select(host => host.Address))}
             """,
         ], Timeout);
@@ -183,13 +188,13 @@ public sealed class VisitedCluster : IAsyncDisposable
         }
 
         foreach (var host in Hosts) await host.FormatDiskAsync(_scratch["seed"]);
-        foreach (var host in Hosts) await BootAsync(host);
+        foreach (var host in Hosts) await host.BootAsync(InitialCluster);
         await Eventually.UntilAsync(
             () => Hosts.TrueForAll(host => host.Output.AsSpan().Count("Ready: ") >= 2), () => Output, Timeout);
 
         Api = new(KubeConfig);
         await Kubectl.OkAsync("label", "nodes", "--all", "controlplane.dev/ingress=true");
-        Inbox = await WebhookInbox.StartAsync(IPAddress.Parse($"{network}.254"));
+        Inbox = await WebhookInbox.StartAsync(IPAddress.Parse($"{Network}.254"));
     }
 
     private async Task DeployAsync()

@@ -85,6 +85,19 @@ internal sealed class VisitedHost : IAsyncDisposable
         await Eventually.UntilAsync(Limits.TryRemoveChildren, () => $"processes of {Name} are still running");
     }
 
+    /// <summary>Stops the agent with its pods and then the server, as systemd does, and powers off.</summary>
+    public async Task ShutDownAsync()
+    {
+        await InsideAsync($"mkdir -p /run/systemd/system; {Stop("agent")}; {Stop("server")}");
+        await CutPowerAsync();
+    }
+
+    public Task SetServerStoppedAsync(bool isStopped) =>
+        InsideAsync(isStopped ? Stop("server") : "rm /run/server.stopped");
+
+    public bool HasAddress(string address) =>
+        _init is not null && File.ReadAllText($"/proc/{_init.Id}/net/fib_trie").Contains($" {address}\n");
+
     /// <summary>Cuts the link beyond the first switch, so that the host still has a carrier.</summary>
     public async Task SetLinkAsync(bool isUp)
     {
@@ -146,6 +159,11 @@ internal sealed class VisitedHost : IAsyncDisposable
 
     [DllImport("libc", EntryPoint = "setns")]
     private static extern int SetNamespace(SafeFileHandle file, int type);
+
+    private static string Stop(string role) => $"""
+        touch /run/{role}.stopped; pid=$(cat /run/{role}.pid); kill $pid
+        while kill -0 $pid 2>&-; do sleep 0.1; done
+        """;
 
     private Task InsideAsync(string script)
     {

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
@@ -9,27 +8,10 @@ namespace ControlPlane.Conformance.Visitors;
 public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper output) : IClassFixture<VisitedCluster>
 {
     private const int Budget = 900;
-    private const double BadPartMax = 0.01;
 
-    // Longer than the nodes' grace period, which is 40 s.
-    private static readonly TimeSpan FaultDuration = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan ServiceOutageMax = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan ClockStep = TimeSpan.FromMinutes(3);
 
-    private delegate Task Switch(VisitedHost host, bool isFaulty);
-
-    [SlowFact(Budget)]
-    public async Task The_leaders_host_loses_power()
-    {
-        await cluster.EnsureStartedAsync();
-        await PrepareAsync();
-        await cluster.RunAsync("notify", "set", cluster.Inbox.Url);
-        var leader = await cluster.LeaderAsync();
-        await DrillAsync(new(PowerAsync) { IsOnLeader = true, StopsNode = true });
-
-        // The next leader has told the administrator.
-        Assert.Contains($"Down: server/{leader.Name} is unreachable", cluster.Inbox.Text);
-    }
+    private readonly VisitorDrill _drill = new(cluster, output);
 
     [SlowFact(Budget)]
     public Task A_followers_peer_port_is_cut() =>
@@ -41,7 +23,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     [SlowFact(Budget)]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
-    public Task A_followers_host_loses_power() => DrillAsync(new(PowerAsync) { StopsNode = true });
+    public Task A_followers_host_loses_power() => DrillAsync(new(cluster.SetOffAsync) { StopsNode = true });
 
     [SlowFact(Budget)]
     [Trait("Suite", "Long")]
@@ -52,7 +34,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         try
         {
             await SwitchAsync("wireguard", keyCount: 3);
-            await DrillAsync(new(PowerAsync) { StopsNode = true });
+            await DrillAsync(new(cluster.SetOffAsync) { StopsNode = true });
         }
         finally
         {
@@ -64,12 +46,12 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
             await cluster.Kubectl.OkAsync("patch", "-n", "kube-system", "configmap", "controlplane-features", "-p",
                 $$"""{"data": {"pod-encryption": "{{encryption}}"} }""");
             await Eventually.BecomesAsync(() => cluster.Kubectl.OkAsync("get", "nodes", "-o", "yaml"),
-                nodes => nodes.AsSpan().Count("wireguard-key:") == keyCount, FaultDuration);
+                nodes => nodes.AsSpan().Count("wireguard-key:") == keyCount, VisitorDrill.FaultDuration);
             foreach (var host in cluster.Hosts)
             {
                 var probe = $"/api/v1/nodes/{host.Name}/proxy/metrics/network";
                 await Eventually.BecomesAsync(() => cluster.Kubectl.RunAsync("get", "--raw", probe),
-                    run => run.ExitCode == 0 && !run.Output.Contains("} 0"), FaultDuration);
+                    run => run.ExitCode == 0 && !run.Output.Contains("} 0"), VisitorDrill.FaultDuration);
             }
         }
     }
@@ -135,7 +117,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     [Trait("Part", "visitors")]
     public async Task Production_recovers_from_a_lost_host_as_fast_in_a_full_cluster_as_in_an_empty_one()
     {
-        var fault = new Fault(PowerAsync) { StopsNode = true };
+        var fault = new Fault(cluster.SetOffAsync) { StopsNode = true };
         var whenEmpty = await DrillAsync(fault);
         await using var batch = await BatchBacklog.StartAsync(cluster);
         var whenFull = await DrillAsync(fault with { Before = batch.UntilFullAsync });
@@ -151,9 +133,9 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     public async Task After_each_host_is_drained_in_turn_the_replicas_spread_again_without_a_failed_request()
     {
         await cluster.EnsureStartedAsync();
-        await PrepareAsync();
+        await _drill.PrepareAsync();
         await using var visits = new Visits(cluster.Hosts, cluster.ServiceAddress);
-        await UntilAllPathsWorkAsync(visits);
+        await VisitorDrill.UntilAllPathsWorkAsync(visits);
         var start = visits.Now;
         foreach (var host in cluster.Hosts)
         {
@@ -170,22 +152,17 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         await cluster.Api.UntilAsync("/api/v1/namespaces/default/pods?labelSelector=controlplane.dev/app=shop",
             pods => pods.Count("items") == 3);
         var seen = await visits.BetweenAsync(start, visits.Now);
-        Report(seen, start, out _);
+        _drill.Report(seen, start, out _);
         Assert.DoesNotContain(seen, visit => visit.Failure is not null);
     }
 
-    // This also opens the proxies' connections to all replicas.
-    private static async Task UntilAllPathsWorkAsync(Visits visits) =>
-        await Eventually.BecomesAsync(() => visits.BetweenAsync(visits.Now, visits.Now + TimeSpan.FromSeconds(1)),
-            sample => sample.Count > 0 && sample.TrueForAll(visit => visit.Failure is null), JsonCluster.Timeout);
-
-    private static Switch StepClock(TimeSpan step) => (host, isStepped) =>
+    private static FaultSwitch StepClock(TimeSpan step) => (host, isStepped) =>
     {
         host.SetClock(isStepped ? step : TimeSpan.Zero);
         return Task.CompletedTask;
     };
 
-    private Task PowerAsync(VisitedHost host, bool isOff) => isOff ? host.CutPowerAsync() : cluster.BootAsync(host);
+    private Task<TimeSpan> DrillAsync(Fault fault) => _drill.RunAsync(fault);
 
     private async Task FillDiskAsync(VisitedHost host, bool isFull)
     {
@@ -207,7 +184,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     private async Task DrainAsync(VisitedHost host, bool isDrained)
     {
         if (isDrained) await cluster.Kubectl.OkAsync("drain", host.Name, "--ignore-daemonsets");
-        await PowerAsync(host, isDrained);
+        await cluster.SetOffAsync(host, isDrained);
         if (isDrained) return;
 
         // The shared client may still have a connection to the host from before the reboot.
@@ -241,121 +218,5 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
                     resources: {requests: { {{request}} } }
             """);
         await cluster.Api.UntilAsync($"{Sets}/hog", set => set.Number("status", "numberReady") == 3);
-    }
-
-    /// <returns>The time until the other hosts had three ready replicas, if the fault stops a node.</returns>
-    private async Task<TimeSpan> DrillAsync(Fault fault)
-    {
-        await cluster.EnsureStartedAsync();
-        var logStarts = cluster.Hosts.ConvertAll(host => host.Output.Length);
-        try
-        {
-            await PrepareAsync();
-            if (fault.Before is not null) await fault.Before();
-            var leader = await cluster.LeaderAsync();
-            return await JudgeAsync(fault, fault.IsOnLeader ? leader : cluster.Hosts.First(host => host != leader));
-        }
-        catch
-        {
-            foreach (var (host, start) in cluster.Hosts.Zip(logStarts))
-            {
-                output.WriteLine($"{host.Name}:\n{host.Output[start..]}");
-            }
-
-            throw;
-        }
-    }
-
-    // After a fault, two replicas share a host for minutes, or for hours if the other has failed twice.
-    private async Task PrepareAsync()
-    {
-        await cluster.UntilHealthyAsync();
-        if ((await cluster.ReplicaNodesAsync()).Distinct().Count() < 3) await cluster.RollOutAsync();
-    }
-
-    private async Task<TimeSpan> JudgeAsync(Fault fault, VisitedHost victim)
-    {
-        var healthy = cluster.Hosts.ConvertAll(host => host.Name);
-        if (fault.StopsNode) healthy.Remove(victim.Name);
-        var nodesBefore = await cluster.NodeStatesAsync();
-        await using var visits = new Visits(cluster.Hosts, cluster.ServiceAddress);
-        await UntilAllPathsWorkAsync(visits);
-
-        var start = visits.Now;
-        List<Visit> seen;
-        bool wasRolledOut;
-        var rollout = Task.CompletedTask;
-        var replaced = Task.FromResult(TimeSpan.Zero);
-        try
-        {
-            await fault.Set(victim, true);
-            if (fault.RollsOut) rollout = cluster.RollOutAsync();
-            else if (fault.StopsNode) replaced = TimeReplacementAsync(victim);
-            seen = await visits.BetweenAsync(start, start + FaultDuration);
-            wasRolledOut = rollout.IsCompleted;
-        }
-        finally
-        {
-            await fault.Set(victim, false);
-        }
-
-        var badPart = Report(seen, start, out var serviceOutage);
-        await rollout;
-        await cluster.UntilHealthyAsync();
-        var nodesAfter = await cluster.NodeStatesAsync();
-        var replicaNodes = await cluster.ReplicaNodesAsync();
-        var replacedAfter = await replaced;
-        if (replacedAfter > TimeSpan.Zero) output.WriteLine($"replaced after {replacedAfter.TotalSeconds:0.0} s");
-        Assert.Multiple(
-            () => Assert.InRange(badPart, 0, BadPartMax),
-            () => Assert.InRange(serviceOutage, TimeSpan.Zero, ServiceOutageMax),
-            () => Assert.Equal(healthy.Select(name => nodesBefore[name]), healthy.Select(name => nodesAfter[name])),
-            () => Assert.InRange(replicaNodes.Distinct().Count(), 2, 3),
-            () => Assert.True(wasRolledOut || fault.StopsNode, "the rollout ended only after the fault"));
-        return replacedAfter;
-    }
-
-    private async Task<TimeSpan> TimeReplacementAsync(VisitedHost victim)
-    {
-        var clock = Stopwatch.StartNew();
-        using var api = cluster.ApiOf(cluster.Hosts.First(host => host != victim));
-        await Eventually.BecomesAsync(() => cluster.ReplicaNodesAsync(api),
-            nodes => nodes.Count(node => node != victim.Name) == 3, JsonCluster.Timeout);
-        return clock.Elapsed;
-    }
-
-    /// <summary>Prints the result, and returns the bad part of the requests through the ingress.</summary>
-    /// <param name="serviceOutage">The time from the first bad call to the Service until the last.</param>
-    private double Report(List<Visit> seen, TimeSpan start, out TimeSpan serviceOutage)
-    {
-        var requests = seen.FindAll(visit => visit.IsThroughIngress);
-        var badCount = requests.Count(visit => visit.Failure is not null);
-        var badCalls = seen.FindAll(visit => !visit.IsThroughIngress && visit.Failure is not null);
-        serviceOutage = badCalls.Count == 0 ? TimeSpan.Zero : badCalls[^1].At - badCalls[0].At;
-        output.WriteLine($"ingress: {badCount} of {requests.Count} bad; "
-            + $"Service: {badCalls.Count} bad, within {serviceOutage.TotalSeconds:0.0} s");
-        foreach (var group in seen.Where(visit => visit.Failure is not null)
-            .GroupBy(visit => (visit.Host, Path: visit.IsThroughIngress ? "ingress" : "Service", visit.Failure)))
-        {
-            var seconds = group.Select(visit => (int)(visit.At - start).TotalSeconds).Distinct();
-            output.WriteLine($"  {group.Key}: {group.Count()} in the seconds {string.Join(' ', seconds)}");
-        }
-
-        return (double)badCount / requests.Count;
-    }
-
-    /// <param name="Set">Starts or ends the fault on a host.</param>
-    private sealed record Fault(Switch Set)
-    {
-        public bool IsOnLeader { get; init; }
-
-        /// <summary>Whether that host's node may become <c>Unknown</c>, and may hold up a rollout.</summary>
-        public bool StopsNode { get; init; }
-
-        /// <summary>Whether the app gets a new release during the fault.</summary>
-        public bool RollsOut { get; init; }
-
-        /// <summary>A further condition to wait for before the fault.</summary>
-        public Func<Task>? Before { get; init; }
     }
 }

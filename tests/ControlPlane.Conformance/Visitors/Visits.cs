@@ -8,24 +8,32 @@ namespace ControlPlane.Conformance.Visitors;
 /// <summary>One request.</summary>
 /// <param name="At">When it was sent, from the start of the visits.</param>
 /// <param name="Failure">Null if it succeeded within a second.</param>
-internal sealed record Visit(string Host, bool IsThroughIngress, TimeSpan At, string? Failure);
+internal sealed record Visit(string Host, bool IsThroughIngress, TimeSpan At, string? Failure)
+{
+    /// <summary>The row that it asked the app to insert, or null.</summary>
+    public long? Row { get; init; }
+}
 
-/// <summary>
-/// Sends requests at a constant rate through every reachable host: to its ingress from outside, and to the Service from
-/// the host. A slow response does not delay the next request.
-/// </summary>
+/// <summary>Sends requests at a constant rate. A slow response does not delay the next request.</summary>
 internal sealed class Visits : IAsyncDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
     private static readonly TimeSpan LatencyMax = TimeSpan.FromSeconds(1);
+
+    private static long _lastRow;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentQueue<Visit> _ended = [];
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _running;
 
+    /// <summary>Visits every reachable host: its ingress from outside, and the Service from the host.</summary>
     public Visits(IEnumerable<VisitedHost> hosts, string serviceAddress) =>
         _running = Task.WhenAll(hosts.Select(host => Task.Run(() => VisitAsync(host, serviceAddress))));
+
+    /// <summary>Reads a page of <see cref="WritingApp"/> and inserts rows, at one address, whatever is down.</summary>
+    public Visits(string floatingAddress) => _running = Task.Run(() => VisitAsync(floatingAddress));
 
     public TimeSpan Now => _clock.Elapsed;
 
@@ -55,14 +63,48 @@ internal sealed class Visits : IAsyncDisposable
             PooledConnectionLifetime = TimeSpan.Zero,
             ConnectCallback = (_, _) => ConnectAsync(host, new(IPAddress.Parse(serviceAddress), 80)),
         });
+        await RepeatAsync(() =>
+            host.IsReachable ? [RequestAsync(outside, host.Address), RequestAsync(inside, serviceAddress)] : []);
+
+        async Task RequestAsync(HttpClient client, string address)
+        {
+            var sentAt = Now;
+            var failure = await SendAsync(client, HttpMethod.Get, $"http://{address}/");
+
+            // A request through a host that went off or was cut off meanwhile does not count either.
+            if (host.IsReachable) _ended.Enqueue(new(host.Name, client == outside, sentAt, failure));
+        }
+    }
+
+    private async Task VisitAsync(string floatingAddress)
+    {
+        // Each request is another visitor's, and so has its own connection.
+        using var client = new HttpClient(new SocketsHttpHandler
+        {
+            UseProxy = false,
+            PooledConnectionLifetime = TimeSpan.Zero,
+            ConnectTimeout = LatencyMax,
+        });
+        client.DefaultRequestHeaders.Host = WritingApp.Host;
+        await RepeatAsync(() => [RequestAsync(null), RequestAsync(Interlocked.Increment(ref _lastRow))]);
+
+        async Task RequestAsync(long? row)
+        {
+            var sentAt = Now;
+            var method = row is null ? HttpMethod.Get : HttpMethod.Post;
+            var failure = await SendAsync(client, method, $"http://{floatingAddress}/{row}");
+            _ended.Enqueue(new(floatingAddress, IsThroughIngress: true, sentAt, failure) { Row = row });
+        }
+    }
+
+    private async Task RepeatAsync(Func<Task[]> send)
+    {
         using var ticks = new PeriodicTimer(Interval);
         var open = new List<Task>();
         while (await ticks.WaitForNextTickAsync() && !_stop.IsCancellationRequested)
         {
             open.RemoveAll(request => request.IsCompletedSuccessfully);
-            if (!host.IsReachable) continue;
-            open.Add(RequestAsync(host, outside, host.Address, isThroughIngress: true));
-            open.Add(RequestAsync(host, inside, serviceAddress, isThroughIngress: false));
+            open.AddRange(send());
         }
 
         await Task.WhenAll(open);
@@ -85,26 +127,24 @@ internal sealed class Visits : IAsyncDisposable
         }
     }
 
-    private async Task RequestAsync(VisitedHost host, HttpClient client, string address, bool isThroughIngress)
+    /// <returns>The failure, or null.</returns>
+    private static async Task<string?> SendAsync(HttpClient client, HttpMethod method, string url)
     {
-        var sentAt = Now;
-        string? failure;
         try
         {
             using var timeout = new CancellationTokenSource(LatencyMax);
-            var page = await client.GetStringAsync($"http://{address}/", timeout.Token);
-            failure = page == VisitedCluster.Page ? null : "another page";
+            using var request = new HttpRequestMessage(method, url);
+            using var response = await client.SendAsync(request, timeout.Token);
+            var page = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(timeout.Token);
+            return page == VisitedCluster.Page ? null : "another page";
         }
         catch (OperationCanceledException)
         {
-            failure = "timeout";
+            return "timeout";
         }
         catch (HttpRequestException error)
         {
-            failure = error.StatusCode?.ToString() ?? error.GetBaseException().Message;
+            return error.StatusCode?.ToString() ?? error.GetBaseException().Message;
         }
-
-        // A request through a host that went off or was cut off meanwhile does not count either.
-        if (host.IsReachable) _ended.Enqueue(new(host.Name, isThroughIngress, sentAt, failure));
     }
 }

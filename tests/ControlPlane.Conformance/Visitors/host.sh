@@ -24,6 +24,13 @@ for root in $roots; do
   echo $$ > "$root/system.slice/cgroup.procs"
 done
 
+# The agent asks only once /run/systemd/system exists, which therefore announces a shutdown.
+mkdir /run/bin; PATH=/run/bin:$PATH
+printf '#!/bin/sh\necho 1 shutdown.target start waiting\n' > /run/bin/systemctl; chmod +x /run/bin/systemctl
+
+# The mirror of docker.io, which a test can serve on this socket.
+socat TCP-LISTEN:5000,bind=127.0.0.1,fork "UNIX-CONNECT:$directory/../registry.sock" &
+
 # Restarts a daemon unless /run/ROLE.stopped exists. Its PID is in /run/ROLE.pid.
 keep() {
   while :; do
@@ -36,5 +43,5 @@ keep() {
 cd "$directory/disk"
 keep server --name "$name" --data server --listen "$address:6443" --peer-listen "$address:7000" --initial-cluster "$cluster" &
 keep agent --name "$name" --data agent --node-ip "$address" --server "https://$address:6443" --token-file server/join-token \
-  --memory-capacity "$memory" &
+  --memory-capacity "$memory" --registries docker.io=http://127.0.0.1:5000 &
 wait
