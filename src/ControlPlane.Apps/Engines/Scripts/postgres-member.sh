@@ -7,7 +7,7 @@ seed() {
     echo 'in this data, app is a superuser, which replicas do not permit; undo the restore, and import a dump'; exit 1
   fi
   printf '%s\n' \
-    "do 'begin create role controlplane_member; exception when duplicate_object then end'" \
+    "do 'begin if to_regrole(''controlplane_member'') is null then create role controlplane_member; end if; end'" \
     "alter role controlplane_member login replication password '$MEMBER_PASSWORD'" \
     'grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean) to controlplane_member' \
     'grant execute on function pg_read_binary_file(text) to controlplane_member' \
