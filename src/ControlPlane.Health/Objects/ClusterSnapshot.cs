@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
@@ -24,6 +26,7 @@ public sealed class ClusterSnapshot
     private readonly ILookup<string?, ClusterItem> _owned;
     private readonly ILookup<string?, ClusterItem> _podsByNode;
     private readonly ILookup<string, Event> _warnings;
+    private readonly IReadOnlyDictionary<string, ServiceTraffic> _traffic;
     private readonly List<Event> _authenticEvents;
     private readonly List<ClusterItem> _events = [];
     private readonly List<ClusterItem> _supporting = [];
@@ -38,6 +41,15 @@ public sealed class ClusterSnapshot
     public ClusterSnapshot(
         IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks = null,
         Func<ViewerPermission, bool>? may = null, IReadOnlyList<ClusterProblem>? serverProblems = null)
+        : this(items, now, webhooks, may, serverProblems, traffic: null)
+    {
+    }
+
+    /// <param name="traffic">By the UID of the Service. Null to read it from the Leases among the items.</param>
+    internal ClusterSnapshot(
+        IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks,
+        Func<ViewerPermission, bool>? may, IReadOnlyList<ClusterProblem>? serverProblems,
+        IReadOnlyDictionary<string, ServiceTraffic>? traffic)
     {
         Now = now;
         UnwatchedProblems = serverProblems ?? [];
@@ -55,7 +67,7 @@ public sealed class ClusterSnapshot
             }
 
             // These are watched only to detect problems.
-            if (item.Pod is null && item.View is EndpointSlice or PluginView or VolumeBackup)
+            if (item.Pod is null && item.View is EndpointSlice or PluginView or VolumeBackup or Lease)
             {
                 _hidden.Add(item);
                 continue;
@@ -71,6 +83,7 @@ public sealed class ClusterSnapshot
         }
 
         Items = all;
+        _traffic = traffic ?? ServiceTraffic.OfAll(_hidden.Select(item => item.View).OfType<Lease>(), now);
         Nodes = [.. nodes.OrderBy(node => node.Metadata.Name, StringComparer.Ordinal)];
         _owned = parts.ToLookup(OwnerUidOf);
         _authenticEvents = AuthenticEvents();
@@ -105,7 +118,7 @@ public sealed class ClusterSnapshot
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
 
-    /// <summary>All objects except events, EndpointSlices, plug-ins and backups.</summary>
+    /// <summary>All objects except events, EndpointSlices, plug-ins, backups and Leases.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
 
     /// <summary>Decides which buttons the viewer is offered.</summary>
@@ -128,6 +141,11 @@ public sealed class ClusterSnapshot
         .Union(Workloads.Select(workload => workload.Item.Key.Namespace).OfType<string>())
         .Order(StringComparer.Ordinal)];
 
+    /// <summary>The <see cref="Problems"/> of apps, without those that another one explains.</summary>
+    internal ILookup<(string? Namespace, string? App), ClusterProblem> ProblemsByApp => field ??= Problems
+        .Where(problem => problem is { App: not null, CausedBy: null })
+        .ToLookup(problem => (problem.About.Namespace, problem.App));
+
     private ILookup<ResourceDescriptor, ClusterItem> ItemsByKind =>
         field ??= Items.Concat(_events).ToLookup(item => item.Object.Resource);
 
@@ -141,15 +159,16 @@ public sealed class ClusterSnapshot
     public ClusterSnapshot Filter(Func<ViewerPermission, bool> may)
     {
         var unwatched = UnwatchedProblems.Where(problem => problem.SurveyId is null).ToList();
-        return new(Items.Concat(_events).Concat(_hidden).Where(IsVisible), Now, FailingWebhooks, may, unwatched)
-        {
-            Revision = Revision,
-        };
+        var visible = Items.Concat(_events).Concat(_hidden).Where(IsVisible);
+        return new(visible, Now, FailingWebhooks, may, unwatched, _traffic) { Revision = Revision };
 
         // A team can get its own namespace, but not list namespaces.
         bool IsVisible(ClusterItem item) => may(new("list", item.Key.Resource, item.Key.Namespace))
             || (item.View is Namespace && may(ViewerPermission.On("get", item.Key)));
     }
+
+    /// <summary>Returns null if the Service has had no recent request.</summary>
+    internal ServiceTraffic? TrafficOf(ClusterItem service) => _traffic.GetValueOrDefault(service.Object.Uid);
 
     /// <summary>Returns the unfinished pods on a node.</summary>
     public IEnumerable<Pod> PodsOn(string node) => _podsByNode[node].Select(item => item.Pod!);

@@ -141,7 +141,7 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
     private static string? Find(IEnumerable<Event> warnings, string reason) =>
         warnings.FirstOrDefault(warning => warning.Reason == reason)?.Message;
 
-    private static string DescribeExit(ContainerStateTerminated ended) => ended.Reason == "OOMKilled"
+    public static string DescribeExit(ContainerStateTerminated ended) => ended.Reason == "OOMKilled"
         ? "It exceeded its memory limit (OOMKilled)."
         : $"It exited with code {ended.ExitCode}.";
 }

@@ -38,25 +38,29 @@ internal static class ProblemDetector
         var ofWorkloads = cluster.Workloads
             .Select(workload => ScheduleProblems.AddTo(OfWorkload(cluster, workload, lostByName), cluster, workload))
             .OfType<ClusterProblem>().ToList();
+        ofWorkloads.AddRange([.. AppProblems.OfWorkloads(cluster).ExceptBy(KeysOf(ofWorkloads), one => one.About)]);
+        DatabaseProblems.Merge(ofWorkloads, cluster);
         var services = new ServiceProblems(cluster);
+        var ofServices = services.Find(ofWorkloads).ToList();
         IEnumerable<ClusterProblem> problems =
         [
             .. lostNodes.Select(node => OfNode(cluster, node)),
             .. cluster.UnwatchedProblems.Where(problem => cluster.May(ViewerPermission.On("get", problem.About))),
             .. ofWorkloads,
-            .. services.Find(ofWorkloads),
+            .. ofServices,
+            .. AppProblems.OfTraffic(cluster, services).ExceptBy(KeysOf(ofServices), one => one.About),
             .. ClaimProblems.Of(cluster),
             .. WebhookProblems.Of(cluster, services),
             .. PluginProblems.Of(cluster),
             .. IngressProblems.Of(cluster),
             .. BackupProblems.Of(cluster),
-            .. SpreadProblems.Of(cluster).ExceptBy(ofWorkloads.Select(one => one.About), one => one.About),
+            .. SpreadProblems.Of(cluster).ExceptBy(KeysOf(ofWorkloads), one => one.About),
         ];
         var queues = cluster.Queues.DistinctBy(item => item.Key.Name)
             .ToDictionary(item => item.Key.Name, item => ((Queue)item.View).Spec);
         return
         [
-            .. problems
+            .. AppProblems.Attribute(problems, cluster)
                 .Select(problem => problem.About.Namespace is { } place && problem.Subject is null
                     ? problem with { Tier = TierOf(cluster.QueueOf(place), queues) } : problem)
                 .OrderByDescending(problem => problem.IsDown)
@@ -66,6 +70,8 @@ internal static class ProblemDetector
                 .ThenBy(problem => problem.About.Name, StringComparer.Ordinal),
         ];
     }
+
+    private static IEnumerable<ResourceKey> KeysOf(List<ClusterProblem> problems) => problems.Select(one => one.About);
 
     // A queue inherits its parent's tier. The step count bounds a cycle of parents.
     private static ProblemTier TierOf(string? queue, Dictionary<string, QueueSpec> queues)

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -31,7 +32,7 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
         Of<Node>(), Of<Pod>(), Of<Event>(), Of<Queue>(), Of<Deployment>(), Of<ReplicaSet>(), Of<StatefulSet>(),
         Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(), Of<Service>(), Of<EndpointSlice>(),
         Of<PersistentVolumeClaim>(), Of<StorageClass>(), Of<Workflow>(), Of<WorkflowRun>(), Of<IngressView>(),
-        Of<VolumeBackup>(),
+        Of<VolumeBackup>(), Of<Lease>() with { Query = new(BuiltInIngress.Namespace) },
         .. WebhookView.Resources.Select(kind => new WatchedKind(kind, item => new(item, WebhookView.Of(item)))),
         new(Secret.Resource, item => new(item, PluginView.Of(item))) { Query = PluginView.Heads },
     ];

@@ -35,6 +35,10 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         _ => (0, 0),
     };
 
+    /// <summary>The restarts of the containers of its current pods.</summary>
+    internal int RestartCount => (int)Math.Min(int.MaxValue, PodItems.Where(item => item.Pod!.IsAlive)
+        .SelectMany(item => item.Pod!.Status.ContainerStatuses).Sum(status => (long)status.RestartCount));
+
     /// <summary>Whether it runs to completion, like a Job, rather than indefinitely.</summary>
     public bool RunsToCompletion =>
         Item.View is Job or CronJob or Workflow or WorkflowRun or Pod { Spec.RestartPolicy: not (null or "Always") };

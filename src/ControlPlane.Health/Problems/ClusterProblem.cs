@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Health.Problems;
@@ -27,6 +29,25 @@ public sealed record ClusterProblem(
 
     /// <summary>How long it must last to be posted. Null for the default.</summary>
     internal TimeSpan? Delay { get; init; }
+
+    /// <summary>The name of the app to which <see cref="About"/> belongs, or null.</summary>
+    internal string? App { get; init; }
+
+    /// <summary>Whether <see cref="Since"/> is only the time of the observation.</summary>
+    internal bool IsStartUnknown { get; init; }
+
+    /// <summary>The process or database of the <see cref="App"/> whose log has the cause, or null.</summary>
+    internal string? LogSource { get; init; }
+
+    /// <summary>The path and query of the app's page in the dashboard, just after the problem's start.</summary>
+    internal string AppPage
+    {
+        get
+        {
+            var until = Timestamps.Format(Saturating.Add(Since, TimeSpan.FromSeconds(10)));
+            return $"/apps/{About.Namespace}/{App}?until={until}{(LogSource is null ? "" : $"&source={LogSource}")}";
+        }
+    }
 
     internal ProblemSeverity Severity => Rank switch
     {

@@ -18,8 +18,12 @@ internal sealed record NotificationTarget(Uri Url, string Name, string Id)
     public const string UrlKey = "url";
     public const string NameKey = "name";
     public const string NonceKey = "nonce";
+    public const string DashboardKey = "dashboardUrl";
 
     public static ResourceKey Key { get; } = new(Secret.Resource, "kube-system", "controlplane-notifications");
+
+    /// <summary>Where users open the dashboard, or null for messages without links.</summary>
+    public Uri? Dashboard { get; init; }
 
     /// <summary>Returns null unless the text is an HTTP or HTTPS URL.</summary>
     public static Uri? ParseUrl(string text) =>
@@ -30,7 +34,10 @@ internal sealed record NotificationTarget(Uri Url, string Name, string Id)
     {
         if (ParseUrl(Read(UrlKey).Trim()) is not { } url) return null;
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes($"{Read(NonceKey)} {url}"));
-        return new(url, Read(NameKey), Convert.ToHexStringLower(hash.AsSpan(0, 8)));
+        return new(url, Read(NameKey), Convert.ToHexStringLower(hash.AsSpan(0, 8)))
+        {
+            Dashboard = ParseUrl(Read(DashboardKey)),
+        };
 
         string Read(string key) => Encoding.UTF8.GetString(secret?.Data?.GetValueOrDefault(key) ?? []);
     }

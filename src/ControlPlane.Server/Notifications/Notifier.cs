@@ -105,7 +105,7 @@ internal sealed class Notifier
         var begun = ofObjects.Begun.Concat(ofSurveys.Begun).OrderByDescending(problem => problem.Severity);
         var changes = new ProblemChanges([.. begun], [.. ofObjects.Ended, .. ofSurveys.Ended]);
         if (changes.IsEmpty) return true;
-        if (!await TryPostAsync(SlackMessage.Of(_target.Name, changes), stop)) return false;
+        if (!await TryPostAsync(SlackMessage.Of(_target.Name, changes, _target.Dashboard), stop)) return false;
         _objects.MarkPosted(ofObjects);
         _surveys.MarkPosted(ofSurveys);
         return true;

@@ -16,9 +16,9 @@ internal static class SlackMessage
     public static JsonObject Greeting(string cluster) =>
         Of(cluster, ["Notifications are on. Each problem is posted when it begins and when it ends."]);
 
-    public static JsonObject Of(string cluster, ProblemChanges changes)
+    public static JsonObject Of(string cluster, ProblemChanges changes, Uri? dashboard)
     {
-        var lines = changes.Begun.Take(ProblemsShownMax).Select(LineOf).ToList();
+        var lines = changes.Begun.Take(ProblemsShownMax).Select(problem => LineOf(problem, dashboard)).ToList();
         if (changes.Begun.Count - ProblemsShownMax is > 0 and var more) lines.Add($"And {more} more problems.");
         lines.AddRange(changes.Ended.Take(ProblemsShownMax).Select(one => $"Resolved: {one.Summary}."));
         if (changes.Ended.Count - ProblemsShownMax is > 0 and var others) lines.Add($"And {others} more are resolved.");
@@ -43,9 +43,10 @@ internal static class SlackMessage
         return PrintableText.Escape($"{subject} {problem.What}").Replace('\t', ' ');
     }
 
-    private static string LineOf(ClusterProblem problem)
+    private static string LineOf(ClusterProblem problem, Uri? dashboard)
     {
         var text = $"{SummaryOf(problem)}. Next: {problem.Command}";
+        if (dashboard is not null && problem.App is not null) text += $" or {new Uri(dashboard, problem.AppPage)}";
         return problem.Severity switch
         {
             ProblemSeverity.Outage => $"Down: {text}",

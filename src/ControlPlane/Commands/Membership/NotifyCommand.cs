@@ -35,16 +35,21 @@ internal static class NotifyCommand
     {
         var url = new Argument<string>("URL") { Description = "The webhook, or - to read it from standard input." };
         var name = new Option<string?>("--name") { Description = "The cluster's name in messages", HelpName = "NAME" };
+        var dashboard = new Option<string?>("--dashboard-url")
+        {
+            Description = "Where users open the dashboard. An app's problems then link to its page",
+            HelpName = "URL",
+        };
         var command = new CommandWithExamples("set", "Set the webhook, and wait until it has accepted a test message.",
             "controlplane notify set - --name production < webhook-url.txt")
         {
-            url, name,
+            url, name, dashboard,
         };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, stop) =>
         {
             var text = parsed.GetValue(url) == "-" ? await terminal.In.ReadLineAsync(stop) : parsed.GetValue(url);
-            var document = SecretOf(text?.Trim() ?? "", parsed.GetValue(name) ?? "");
+            var document = SecretOf(text?.Trim() ?? "", parsed.GetValue(name) ?? "", parsed.GetValue(dashboard));
             using var cluster = options.Connect(parsed, terminal);
             var query = new WriteQuery(NotificationTarget.Key.Name) { Force = true };
             var stored = await cluster.Client.PatchAsync(
@@ -106,12 +111,19 @@ internal static class NotifyCommand
         return command;
     }
 
-    private static JsonObject SecretOf(string url, string name)
+    private static JsonObject SecretOf(string url, string name, string? dashboard)
     {
         // The error leaves the value out, because a nearly correct URL is still a credential.
         if (NotificationTarget.ParseUrl(url) is null)
         {
             throw new InputException("URL must start with https:// or http://; copy the incoming webhook's whole URL");
+        }
+
+        // A login link has a ticket in its fragment.
+        if (dashboard is not null
+            && NotificationTarget.ParseUrl(dashboard) is not { PathAndQuery: "/", Fragment: "", UserInfo: "" })
+        {
+            throw new InputException("--dashboard-url must have only a scheme and a host, as in https://example.com");
         }
 
         if (name.Length > NameLengthMax)
@@ -128,6 +140,7 @@ internal static class NotifyCommand
             {
                 [NotificationTarget.UrlKey] = Encode(url),
                 [NotificationTarget.NameKey] = Encode(name),
+                [NotificationTarget.DashboardKey] = Encode(dashboard ?? ""),
                 [NotificationTarget.NonceKey] = Encode($"{Guid.NewGuid()}"),
             },
         };

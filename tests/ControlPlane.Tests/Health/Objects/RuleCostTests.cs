@@ -14,6 +14,7 @@ public sealed class RuleCostTests
     [InlineData("services that select every pod")]
     [InlineData("services that select no pod")]
     [InlineData("failed certificates")]
+    [InlineData("databases that are down")]
     [InlineData("unbound claims")]
     public void Four_times_the_objects_cost_about_four_times_as_much(string shape)
     {
@@ -62,6 +63,10 @@ public sealed class RuleCostTests
                 var about = $"involvedObject: {{uid: {items.Add("Ingress", path, "spec: {}").Uid}}}";
                 items.Add("Event", $"{path}-1", $"type: Warning, reason: CertificateFailed, message: a.test, {about}");
                 items.Add("Event", $"{path}-2", $"type: Normal, reason: CertificateIssued, message: b.test, {about}");
+                break;
+            case "databases that are down":
+                items.Add("StatefulSet", path, "spec: {}",
+                    $"labels: {{controlplane.dev/app: {name}, controlplane.dev/database: redis}}");
                 break;
             default:
                 var claim = items.Add("PersistentVolumeClaim", path, "spec: {storageClassName: none}");
