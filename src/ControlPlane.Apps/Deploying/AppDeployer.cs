@@ -82,17 +82,32 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             return;
         }
 
-        (app, var image) = await buildAsync();
-        await builder.PushAsync(image, stop);
+        (app, var image) = await RecordingFailureAsync(session, async () =>
+        {
+            var (version, built) = await buildAsync();
+            await builder.PushAsync(built, stop);
+            return (version, built);
+        }, stop);
         var release = await ReleaseAsync(session, app, stop);
 
         // AnnounceAsync moves the tag only in the cluster's own registry.
-        if (request.Registry is not null)
-        {
-            await ImagePush.PushAsync(publisher, image, target, terminal, stop);
-        }
-
+        if (request.Registry is not null) await ImagePush.PushAsync(publisher, image, target, terminal, stop);
         await session.AnnounceAsync(release, stop);
+    }
+
+    // A build runs before the lock is acquired, so the releaser does not see it fail.
+    private async Task<T> RecordingFailureAsync<T>(AppSession session, Func<Task<T>> build, CancellationToken stop)
+    {
+        var user = (await session.ContextAsync(stop)).User;
+        try
+        {
+            return await build();
+        }
+        catch (Exception failure)
+        {
+            await new FailedDeploys(session.Store, $"{Guid.NewGuid()}", request.Description, user).RecordAsync(failure);
+            throw;
+        }
     }
 
     private async Task<DeployPlanner> NewPlannerAsync(

@@ -19,6 +19,8 @@ internal sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
     private ResourceObject _lease = lease;
     private long _keptAt;
 
+    public string Uid => _lease.Uid;
+
     /// <summary>Renews the lock during a wait, but not at each poll: every renewal is a replicated write.</summary>
     public async Task KeepAsync(CancellationToken stop)
     {

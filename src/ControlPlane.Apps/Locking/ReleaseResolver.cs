@@ -36,6 +36,8 @@ internal sealed class ReleaseResolver(IResourceClient client, ResourceObject lea
         await ApplyPendingAsync(query, committed, stop);
         await RevertDatabasesAsync(query, stop);
         await ResolveSchedulesAsync(query, committed, stop);
+        if (!committed.Contains(DeployJournal.NameOf(app))) return;
+        await new DeployJournal(client, lease.Namespace!, app).ResolveAsync(lease.Uid, committed, stop);
     }
 
     private async Task RevertDatabasesAsync(ListQuery query, CancellationToken stop)

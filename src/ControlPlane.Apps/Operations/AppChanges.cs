@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
@@ -15,6 +16,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
@@ -29,6 +31,16 @@ internal static partial class AppChanges
     public static async Task ConfigureAsync(
         AppSession app, (string Name, string? Value)[] changes, CancellationToken stop)
     {
+        var release = await ConfigureAsync(await app.ReleaserAsync(stop), changes, stop);
+        var name = app.Store.Name;
+        if (release is not null) await app.AnnounceAsync(release, stop);
+        else app.Terminal.Out.WriteLine($"Saved. {name} has no release yet; its next deploy uses this config.");
+    }
+
+    /// <returns>Null if the app has no release yet, so that the config was only saved.</returns>
+    public static async Task<AppRelease?> ConfigureAsync(
+        AppReleaser releaser, (string Name, string? Value)[] changes, CancellationToken stop)
+    {
         foreach (var (name, value) in changes)
         {
             if (value is null || (VariableName().IsMatch(name) && name != "PORT")) continue;
@@ -36,21 +48,19 @@ internal static partial class AppChanges
                 : $"\"{name}\" is not a variable name: use letters, digits and _, and start with a letter or _");
         }
 
-        var store = app.Store;
-        var releaser = await app.ReleaserAsync(stop);
+        var store = releaser.Store;
         if ((await store.ReleasesAsync(stop)).Count == 0)
         {
             await releaser.SaveConfigAsync(await ChangedAsync(), stop);
-            app.Terminal.Out.WriteLine($"Saved. {store.Name} has no release yet; its next deploy uses this config.");
-            return;
+            return null;
         }
 
         var names = string.Join(", ", changes.Select(one => one.Name).Distinct());
         var description = $"{(changes[0].Value is null ? "Unset" : "Set")} {names}";
 
         // The config is read with the lock held, so that concurrent changes do not overwrite each other.
-        await app.AnnounceAsync(await releaser.ReleaseAsync(
-            async () => new(await store.RunningAsync(stop), await ChangedAsync(), description), stop), stop);
+        return await releaser.ReleaseAsync(
+            async () => new(await store.RunningAsync(stop), await ChangedAsync(), description), stop);
 
         async Task<JsonObject> ChangedAsync()
         {
@@ -69,10 +79,31 @@ internal static partial class AppChanges
 
     public static async Task RestartAsync(AppSession app, string[] processes, CancellationToken stop)
     {
-        var known = (await app.Store.CurrentAsync(stop)).Version.LongRunning.ToList();
-        if (processes.Except(known).FirstOrDefault() is { } unknown) throw AppReports.NoProcess(unknown, known);
-        await (await app.ReleaserAsync(stop)).RestartAsync([.. processes.Distinct()], stop);
+        await RestartAsync(await app.ReleaserAsync(stop), processes, stop);
         app.Terminal.Out.WriteLine($"Restarted {app.Store.Name}");
+    }
+
+    public static async Task RestartAsync(AppReleaser releaser, string[] processes, CancellationToken stop)
+    {
+        var known = (await releaser.Store.CurrentAsync(stop)).Version.LongRunning.ToList();
+        if (processes.Except(known).FirstOrDefault() is { } unknown) throw AppReports.NoProcess(unknown, known);
+        await releaser.RestartAsync([.. processes.Distinct()], stop);
+    }
+
+    /// <summary>The setting is not part of a release, so it takes effect at once and outlasts a rollback.</summary>
+    public static async Task SetRequestLogAsync(AppSession app, bool isOn, CancellationToken stop)
+    {
+        var store = app.Store;
+        await store.WriteAsync(store.KeyOf(Service.Resource), service =>
+        {
+            if (service is null) throw new UserException($"{store.Name} has no web process; deploy one first");
+            var annotations = service.Metadata().ObjectOrNew("annotations");
+            if (isOn) annotations[ServiceTraffic.RequestLogAnnotation] = "true";
+            else annotations.Remove(ServiceTraffic.RequestLogAnnotation);
+            return service;
+        }, stop);
+        app.Terminal.Out.WriteLine(isOn ? $"The log of {store.Name} gets every request, if the cluster retains logs"
+            : $"The log of {store.Name} gets only the requests that the proxy fails");
     }
 
     public static async Task ScaleAsync(

@@ -11,6 +11,7 @@ using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -46,6 +47,7 @@ internal static class AppReports
         status["databases"] = await new DatabaseReport(app, stop).ReadAsync();
         if (status.Count("processes") + status.Count("databases") == 0) await app.Store.CurrentAsync(stop);
         var traffic = status["url"] is null ? null : await TrafficOfAsync(app, stop);
+        AddHealth(status, app.Store, await AppHealthReader.ReadAsync(app.Store, traffic, stop));
         if (isJson)
         {
             status["traffic"] = traffic?.ToJson();
@@ -53,9 +55,15 @@ internal static class AppReports
             return;
         }
 
-        Print(app.Terminal, false, [status], "name", "release", "url");
+        Print(app.Terminal, false, [status], "name", "release", "url", "health");
+        foreach (var problem in status.Items("problems"))
+        {
+            app.Terminal.Error.WriteLine($"problem: {problem.Text("summary")}. {problem.Text("reason")}");
+            app.Terminal.Error.WriteLine($"  next: {problem.Text("command")}");
+        }
+
         app.Terminal.Out.WriteLine();
-        Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "command");
+        Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "restarts", "command");
         PrintDatabases(app.Terminal, [.. status.Items("databases")]);
         if (traffic?.Describe() is not { } cells) return;
         app.Terminal.Out.WriteLine();
@@ -66,10 +74,24 @@ internal static class AppReports
 
     public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)
     {
+        // Also for an app whose first deploy has failed. The standard output has one row for each release.
+        var failed = await FailedDeploys.ListAsync(app.Store, stop);
+        var lines = failed.Select(one => $"{Timestamps.Format(one.Time)} {one.Summary}");
+        if (!isJson) app.Terminal.Error.WriteLines(lines);
         await app.Store.CurrentAsync(stop);
         var releases = (await app.Store.ReleasesAsync(stop)).Select(release => release.ToJson()).Reverse().ToList();
         foreach (var release in releases) release["base"] = release.TextOrNull("flags", DeployFlags.Base);
-        Print(app.Terminal, isJson, releases, "number", "description", "user", "time", "base");
+        if (!isJson)
+        {
+            Print(app.Terminal, false, releases, "number", "description", "user", "time", "base");
+            return;
+        }
+
+        app.Terminal.Out.WriteJson(new JsonObject
+        {
+            ["items"] = new JsonArray([.. releases]),
+            ["failed"] = new JsonArray([.. failed.Select(one => one.ToJson()).Reverse()]),
+        });
     }
 
     public static async Task ConfigAsync(AppSession app, string? name, bool isJson, CancellationToken stop)
@@ -138,6 +160,23 @@ internal static class AppReports
             ["hosts"] = new JsonArray([.. AppVersion.HostsOf(ingress?.ToDocument()).Select(host => (JsonNode)host)]),
             ["processes"] = new JsonArray([.. processes]),
         };
+    }
+
+    private static void AddHealth(JsonObject status, AppStore store, ClusterSnapshot cluster)
+    {
+        var health = AppHealth.Of(cluster, store.Namespace, store.Name);
+        status["health"] = health.State;
+        status["problems"] = new JsonArray([.. health.Problems.Select(problem => new JsonObject
+        {
+            ["summary"] = $"{problem.About.Resource.Singular}/{problem.About.Name} {problem.What}",
+            ["reason"] = problem.Reason,
+            ["command"] = problem.Command,
+        })]);
+        foreach (var process in status.Items("processes"))
+        {
+            var key = store.KeyOf(Deployment.Resource, $"{store.Name}-{process.Text("process")}");
+            process["restarts"] = cluster.WorkloadOf(key)?.RestartCount;
+        }
     }
 
     private static void PrintDatabases(Terminal terminal, List<JsonObject> databases)

@@ -20,6 +20,7 @@ using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
 using ControlPlane.Cli.Follow;
 using ControlPlane.Client;
 using ControlPlane.Platform;
@@ -44,14 +45,14 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     public static async Task<DatabaseSession> OpenAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
     {
-        var key = app.Store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(app.Store.Name, engine));
-        var set = await app.Store.FindOwnAsync(key, stop) ?? throw Missing(app.Store, engine);
-        var volume = set.ToDocument().Items("spec", "template", "spec", "volumes")
-            .FirstOrDefault(one => one.Text("name") == "data");
-        var claim = volume.Text("persistentVolumeClaim", "claimName");
+        var set = await SetOfAsync(app.Store, engine, stop);
+        var claim = ClaimOf(set);
         var members = new MemberObjects(app.Store.Name, app.Store.Namespace, claim);
         return new(app, engine, claim) { Members = MemberTemplate.IsMember(set.ToDocument()) ? members : null };
     }
+
+    public static Task BackUpSilentlyAsync(AppStore store, DatabaseEngine engine, CancellationToken stop) =>
+        BackUpAsync(store, engine, new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null), stop);
 
     /// <summary>Keeps the password, so that the app's URL also leads to a new database.</summary>
     public static async Task DestroyAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
@@ -191,8 +192,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     public Task DiscardPreviousAsync(CancellationToken stop) =>
         Store.DeleteAsync(Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Claim)), stop);
 
-    public Task BackUpAsync(CancellationToken stop) => VolumeCopyFollower.CopyAsync(
-        App.Cluster, VolumeBackup.Resource, new JsonObject { ["claim"] = Claim }, null, App.Terminal, stop);
+    public Task BackUpAsync(CancellationToken stop) => BackUpAsync(Store, Engine, App.Terminal, stop);
 
     /// <param name="given"><c>[NAMESPACE/]NAME</c>.</param>
     /// <exception cref="UserException">It is missing, or this database could not start on it.</exception>
@@ -276,6 +276,23 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
         await held.UnlockAsync(stop);
     }
+
+    private static async Task BackUpAsync(
+        AppStore store, DatabaseEngine engine, Terminal terminal, CancellationToken stop)
+    {
+        var spec = new JsonObject { ["claim"] = ClaimOf(await SetOfAsync(store, engine, stop)) };
+        await VolumeCopyFollower.CopyAsync(
+            store.Client, store.Namespace, VolumeBackup.Resource, spec, null, terminal, stop);
+    }
+
+    private static async Task<ResourceObject> SetOfAsync(AppStore store, DatabaseEngine engine, CancellationToken stop)
+    {
+        var key = store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(store.Name, engine));
+        return await store.FindOwnAsync(key, stop) ?? throw Missing(store, engine);
+    }
+
+    private static string ClaimOf(ResourceObject set) => set.ToDocument().Items("spec", "template", "spec", "volumes")
+        .FirstOrDefault(one => one.Text("name") == "data").Text("persistentVolumeClaim", "claimName");
 
     private static UserException Missing(AppStore store, DatabaseEngine engine) =>
         new($"the app \"{store.Name}\" has no {engine.Name} in the namespace \"{store.Namespace}\"; add "

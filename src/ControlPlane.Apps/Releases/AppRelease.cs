@@ -16,7 +16,9 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
 
     private const string DataKey = "release.json";
 
-    public string ObjectName => $"{Version.Name}.v{Number}";
+    public string ObjectName => ObjectNameOf(Version.Name, Number);
+
+    public static string ObjectNameOf(string app, int number) => $"{app}.v{number}";
 
     /// <summary>Reads a ConfigMap. Unknown fields are ignored, and one of another type counts as absent.</summary>
     /// <exception cref="UserException">Its data is not JSON.</exception>

@@ -45,6 +45,7 @@ internal sealed class AppReleaser(ReleaseContext context)
     {
         var held = await LockAsync(stop);
         AppRollout? rollout = null;
+        FailedDeploys? failures = null;
         AppRelease release;
         List<string> deleted;
         List<string> changes;
@@ -53,6 +54,9 @@ internal sealed class AppReleaser(ReleaseContext context)
             // The dry runs find a missing permission or an invalid value before any pod changes.
             var request = await prepare();
             var current = (await Store.ReleasesAsync(stop)).LastOrDefault();
+            var number = (current?.Number ?? 0) + 1;
+            failures = new(Store, held.Uid, request.Description, context.User);
+            await failures.BeginAsync(AppRelease.ObjectNameOf(Store.Name, number), stop);
             var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
             request = request with { Version = baseline.Complete(request.Version) };
             request = request with { Version = await LegacyCheck.ApplyAsync(context, request.Version, stop) };
@@ -63,7 +67,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             var changesConfig = !JsonNode.DeepEquals(await Store.ConfigAsync(null, stop), request.Config);
             if (changesConfig) await SaveConfigAsync(request.Config, stop, isDryRun: true);
             changes = [.. baseline.ChangesTo(version, request.Config)];
-            release = new((current?.Number ?? 0) + 1, version, request.Description, context.User);
+            release = new(number, version, request.Description, context.User);
             await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop, isDryRun: true);
             rollout = new(context, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
             await rollout.RunAsync(request.Migrates, stop);
@@ -76,11 +80,14 @@ internal sealed class AppReleaser(ReleaseContext context)
         }
         catch (Exception failure) when (failure is UserException or ApiException)
         {
+            if (failures is not null) await failures.RecordAsync(failure);
             throw await RevertAsync(failure, held, rollout, stop);
         }
         catch (Exception cut) when (cut is OperationCanceledException or IOException or HttpRequestException)
         {
-            // No request can be sent now. The lock stays, so that the controller finds it abandoned.
+            if (failures is not null && cut is OperationCanceledException) await failures.RecordAsync(cut);
+
+            // The lock stays, so that the controller finds it abandoned.
             context.Error.WriteLine("Interrupted. The cluster reverts an unfinished release within a minute.");
             throw;
         }

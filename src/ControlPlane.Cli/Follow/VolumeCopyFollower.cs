@@ -13,17 +13,20 @@ internal static class VolumeCopyFollower
 {
     /// <summary>Creates a backup, restore or move, and shows its progress until it ends.</summary>
     /// <param name="name">Null for the claim's, with a random suffix.</param>
-    public static async Task CopyAsync(Cluster cluster, ResourceDescriptor kind, JsonObject spec, string? name,
-        Terminal terminal, CancellationToken stop)
+    public static Task CopyAsync(Cluster cluster, ResourceDescriptor kind, JsonObject spec, string? name,
+        Terminal terminal, CancellationToken stop) =>
+        CopyAsync(cluster.Client, cluster.Namespace, kind, spec, name, terminal, stop);
+
+    public static async Task CopyAsync(IResourceClient client, string @namespace, ResourceDescriptor kind,
+        JsonObject spec, string? name, Terminal terminal, CancellationToken stop)
     {
         var document = new JsonObject { ["apiVersion"] = kind.Kind.ApiVersion, ["kind"] = kind.Kind.Kind };
         document["spec"] = spec;
         if (name is not null) document.Metadata()["name"] = name;
         else document.Metadata()["generateName"] = $"{spec.Text("claim")}-";
-        var created = await cluster.Client.CreateAsync(
-            kind, cluster.Namespace, JsonBytes.Of(document), WriteQuery.Default, stop);
+        var created = await client.CreateAsync(kind, @namespace, JsonBytes.Of(document), WriteQuery.Default, stop);
         terminal.Out.WriteLine($"{ObjectLabel.Of(created)} created");
-        await FollowAsync(cluster.Client, created, terminal, stop);
+        await FollowAsync(client, created, terminal, stop);
     }
 
     private static async Task FollowAsync(

@@ -48,7 +48,9 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
         await GitAsync(0, "commit -am second");
         await GitAsync(0, $"{push} --dry-run HEAD:main");
         Assert.Matches(@"(?s)no database.*\[remote rejected\]", await GitAsync(1, $"{push} HEAD:main"));
-        Assert.DoesNotContain("second", await CliAsync(0, "app releases -a shop"));
+        var releases = await CliAsync(0, "app releases -a shop");
+        Assert.DoesNotMatch("(?m)^2 ", releases);
+        Assert.Matches("second by .* failed: worker failed", releases);
 
         Assert.Contains("Released v1", await CliAsync(0, "app promote -a shop --to production"));
         Assert.Contains("forbidden", await CliAsync(1, "get secrets -n default"));

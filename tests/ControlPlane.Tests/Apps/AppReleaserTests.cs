@@ -44,6 +44,10 @@ public sealed class AppReleaserTests
             isKilled = await Record.ExceptionAsync(() => app.ReleaseAsync("two", "new")) is IOException;
             foreach (var lease in app.Api.All(Lease.Resource)) await new ReleaseLock(app.Api, lease).RecoverAsync(Stop);
             states.Add(await app.StateAsync());
+
+            // The first write is the lock, and the second the record.
+            var failed = await FailedDeploys.ListAsync(new AppStore(app.Api, "ns", "shop"), Stop);
+            Assert.Equal(states is [_, .., First] ? 1 : 0, failed.Count(one => one.IsInterrupted));
             Assert.DoesNotContain(PendingRecord.Annotation, app.Api.Dump());
         }
 
@@ -64,7 +68,8 @@ public sealed class AppReleaserTests
             isKilled = await Record.ExceptionAsync(() => ReleaseAsync(app, "two")) is IOException;
             foreach (var lease in app.Api.All(Lease.Resource)) await new ReleaseLock(app.Api, lease).RecoverAsync(Stop);
             var jobs = app.Api.All(CronJob.Resource).Select(Describe);
-            states.Add($"v{app.Api.All(ConfigMap.Resource).Count} {string.Join(' ', jobs)}");
+            var current = await new AppStore(app.Api, "ns", "shop").CurrentAsync(Stop);
+            states.Add($"v{current.Number} {string.Join(' ', jobs)}");
         }
 
         Assert.Equal(["v1 shop-both=one shop-one=one", "v2 shop-both=two shop-two=two"], states.Distinct());
@@ -128,6 +133,25 @@ public sealed class AppReleaserTests
         var error = await Assert.ThrowsAsync<UserException>(() => app.ReleaseAsync("two", "new"));
         Assert.Matches("two.test belongs to another namespace.*\nNothing was rolled out", error.Message);
         Assert.Equal(First, await app.StateAsync());
+
+        // The record outlasts the release that gets its number.
+        await app.ReleaseAsync("three", "new");
+        var failed = Assert.Single(await FailedDeploys.ListAsync(app.Releaser.Store, Stop));
+        Assert.Matches("by dana failed: .*two.test belongs to another namespace", failed.Summary);
+    }
+
+    [Fact]
+    public async Task Only_the_last_twenty_failures_are_kept_and_none_has_output()
+    {
+        var store = new App().Releaser.Store;
+        for (var number = 1; number <= 25; number++)
+        {
+            var failure = new UserException($"reason {number}", "a line of the log");
+            await new FailedDeploys(store, $"{number}", "Deploy", "dana").RecordAsync(failure);
+        }
+
+        var reasons = (await FailedDeploys.ListAsync(store, Stop)).Select(one => one.Reason);
+        Assert.Equal(Enumerable.Range(6, 20).Select(number => $"reason {number}"), reasons);
     }
 
     [Fact]
