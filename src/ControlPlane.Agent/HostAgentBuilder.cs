@@ -65,7 +65,7 @@ internal sealed class HostAgentBuilder(
         retention.Pods = runner;
         runner.OnCommitted += retention.Observe;
         var meter = components.Add(new ProcessMeter(runner, runtime, name, tasks, _time));
-        AddFeatures(host, runtime, runner, meter, retention);
+        AddFeatures(host, runtime, runner, meter, retention, history);
         return new([node], runtime, runner, host.Journal, meter, host.Servers)
         {
             Volumes = new VolumeDirectories(_data),
@@ -131,15 +131,19 @@ internal sealed class HostAgentBuilder(
         return runner;
     }
 
-    private void AddFeatures(
-        HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter, LogRetention retention)
+    private void AddFeatures(HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter,
+        LogRetention retention, HistoryStore history)
     {
         components.Add(
             new FloatingController(_client, host.Network, _data, () => runner.IsShuttingDown, tasks, _time, _logger));
         components.Add(CreateImageCollector());
         var recorder = components.Add(new UsageRecorder(
-            meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger));
+            meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger)
+        {
+            Apps = new(history),
+        });
         runner.OnCommitted += recorder.Observe;
+        components.Add(new ProxyHistoryCopier(history, runner, _data, tasks));
 
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),

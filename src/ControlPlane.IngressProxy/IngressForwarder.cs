@@ -14,6 +14,8 @@ internal sealed class IngressForwarder : IDisposable
     private const int PausesMax = 20;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
+    private static readonly string IdleMessage = $"no data moved for {ProxyLimits.IdleTimeout.TotalMinutes} minutes";
+
     private readonly UpstreamConnectionPool _pool;
     private readonly EndpointHealth _health;
     private readonly Http2Forwarder _http2;
@@ -26,6 +28,7 @@ internal sealed class IngressForwarder : IDisposable
         _time = time;
         _logger = logger;
         Traffic = new(time);
+        Apps = new(time);
         _pool = new(time);
         _health = new(time);
         _http2 = new(_health, time);
@@ -38,6 +41,8 @@ internal sealed class IngressForwarder : IDisposable
     public ForwardedHeaders Forwarded { get; set; } = new([]);
 
     public TrafficMeter Traffic { get; }
+
+    public AppRecorder Apps { get; }
 
     public RuleEvaluator Rules { get; }
 
@@ -57,18 +62,16 @@ internal sealed class IngressForwarder : IDisposable
         }
         catch (BadHttpRequestException bad)
         {
-            await RespondAsync(context, bad.StatusCode, bad.Message);
+            await FailAsync(context, request, bad.StatusCode, bad.Message);
         }
         catch (OperationCanceledException canceled)
         {
             var isGone = canceled is ConnectionAbortedException || context.RequestAborted.IsCancellationRequested;
             if (isGone) context.Abort();
-            else await RespondAsync(context, 504, $"no data moved for {ProxyLimits.IdleTimeout.TotalMinutes} minutes");
+            else await FailAsync(context, request, 504, IdleMessage);
         }
 
-        if (request?.ServiceUid is not { } service) return;
-        var duration = request.Upgrade is null ? _time.GetElapsedTime(started) : (TimeSpan?)null;
-        Traffic.Record(service, context.Response.StatusCode, duration);
+        if (request is not null) Record(context, request, _time.GetElapsedTime(started));
     }
 
     public void Dispose()
@@ -76,6 +79,20 @@ internal sealed class IngressForwarder : IDisposable
         _pool.Dispose();
         _http2.Dispose();
         Rules.Dispose();
+    }
+
+    private void Record(HttpContext context, ProxiedRequest request, TimeSpan elapsed)
+    {
+        if (request.ServiceUid is { } service)
+        {
+            var latency = request.Upgrade is null ? elapsed : (TimeSpan?)null;
+            Traffic.Record(service, context.Response.StatusCode, latency);
+            if (request.App is not null) Apps.Count(request.App, context.Response.StatusCode, latency);
+        }
+
+        var isFailure = request.Failure is not null;
+        if (request.App is not { } app || !(isFailure || app.LogsAllRequests)) return;
+        Apps.Log(app, RequestLogLine.Of(context, request, elapsed), isFailure);
     }
 
     private Task RouteAsync(HttpContext context, ProxiedRequest request, HostString authority)
@@ -95,6 +112,9 @@ internal sealed class IngressForwarder : IDisposable
             await ForwardAsync(context, request, routes, match.Route);
             return;
         }
+
+        request.App = match.Route?.Upstream.Value.App;
+        if (response.IsFailure) request.Failure = response.Message;
 
         // A probe learns where the route leads, but passes no rule.
         if (context.Request.Headers.TryGetValue(RouteProbe.Header, out var expected))
@@ -117,6 +137,7 @@ internal sealed class IngressForwarder : IDisposable
             var upstream = route is null || Routes == matchedIn
                 ? route?.Upstream.Value : Routes.UpstreamOf(route.Namespace, route.Backend);
             request.ServiceUid = upstream?.ServiceUid;
+            request.App = upstream?.App;
             if (upstream?.Next(failed, _health) is { } endpoint)
             {
                 if (context.Request.Headers.TryGetValue(RouteProbe.Header, out var expected))
@@ -134,7 +155,7 @@ internal sealed class IngressForwarder : IDisposable
                 if (!IsUnsent(error) && !attempt.IsSilent) request.DropCount++;
                 if (context.Response.HasStarted || !CanRetry(request, error))
                 {
-                    await RespondAsync(context, 502, error is InvalidDataException
+                    await FailAsync(context, request, 502, error is InvalidDataException
                         ? error.Message : "the pod closed the connection without a response");
                     return;
                 }
@@ -145,7 +166,7 @@ internal sealed class IngressForwarder : IDisposable
             else if (failed is null)
             {
                 await (upstream is null ? RespondAsync(context, 404, "no Ingress matches this host and path")
-                    : RespondAsync(context, 503, "the Service has no ready pods"));
+                    : FailAsync(context, request, 503, "the Service has no ready pods"));
                 return;
             }
             else
@@ -155,7 +176,9 @@ internal sealed class IngressForwarder : IDisposable
             }
         }
 
-        await RespondAsync(context, 502, "the pods of the Service do not respond");
+        await FailAsync(context, request, 502, "the pods of the Service do not respond");
+        request.Failure += request.DropCount > 0 ? ": one closed the connection after it had received the request"
+            : ": they refuse connections, or their nodes are unreachable";
     }
 
     /// <returns>The pod's error, or null if its response was relayed.</returns>
@@ -208,6 +231,12 @@ internal sealed class IngressForwarder : IDisposable
 
     private static bool IsGrpc(HttpRequest request) => request.ContentType is { } type
         && (type == "application/grpc" || type.StartsWith("application/grpc+", StringComparison.Ordinal));
+
+    private static Task FailAsync(HttpContext context, ProxiedRequest? request, int status, string message)
+    {
+        request?.Failure = context.Response.HasStarted ? "the response was cut off before its end" : message;
+        return RespondAsync(context, status, message);
+    }
 
     private static Task RespondAsync(HttpContext context, int status, string message)
     {

@@ -18,6 +18,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.IngressProxy;
@@ -44,6 +45,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
     private readonly AcmeResponder _acme;
     private readonly NodeHealth _health;
     private readonly IngressListener _http, _https;
+    private readonly TaskSupervisor _tasks;
     private PortHandover? _handover;
     private List<Uri>? _servers;
     private Report? _reported;
@@ -53,6 +55,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         _pod = pod;
         _time = time;
         _logger = logger;
+        _tasks = new(logger, time);
         _certificates = new(logger);
         _acme = new(_certificates, HttpsPort, time);
         _forwarder = new(time, logger) { Acme = _acme };
@@ -64,10 +67,14 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         _https = new(handler, CertificateFor, time) { Inherit = InheritAsync };
     }
 
+    /// <summary>Receives the lines of <see cref="AppRecorder"/>.</summary>
+    public TextWriter History { get; init; } = TextWriter.Null;
+
     /// <summary>Serves until canceled.</summary>
     /// <exception cref="IOException">The API could not be read at startup.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        _tasks.Every("app-history", AppRecorder.FlushInterval, () => History.Write(_forwarder.Apps.Flush()));
         try
         {
             while (true) await WatchAsync(cancellationToken);
@@ -92,6 +99,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         }
 
         await Task.WhenAll(_http.DisposeAsync().AsTask(), _https.DisposeAsync().AsTask());
+        await _tasks.DisposeAsync();
+        await History.WriteAsync(_forwarder.Apps.Flush(isLast: true));
         _forwarder.Dispose();
     }
 

@@ -125,7 +125,7 @@ internal sealed class IngressRoutes
         return _upstreams[(@namespace, wanted)] = new(() =>
             wanted is not null && _services.TryGetValue((@namespace, wanted.Name), out var service)
             && wanted.PortOf(service) is { } port
-                ? Upstream.Of(port, _slices[(@namespace, wanted.Name)], service.Metadata.Uid)
+                ? Upstream.Of(port, _slices[(@namespace, wanted.Name)], service)
                 : Upstream.Empty);
     }
 }

@@ -43,6 +43,12 @@ internal sealed class ProxiedRequest
     /// <summary>The Service to which the request was routed, or null.</summary>
     public string? ServiceUid { get; set; }
 
+    /// <summary>The app of its route, or null. Also set if a rule has responded instead of the app.</summary>
+    public ServedApp? App { get; set; }
+
+    /// <summary>Why the proxy has failed the request, or null.</summary>
+    public string? Failure { get; set; }
+
     /// <summary>Whether the request may be sent again after a pod may have received it.</summary>
     public bool CanBeReplayed { get; }
 

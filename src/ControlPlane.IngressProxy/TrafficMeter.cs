@@ -19,9 +19,20 @@ internal sealed class TrafficMeter(TimeProvider time)
     private bool _wasIdle;
 
     /// <param name="duration">Null for an upgraded connection, whose lifetime is no latency.</param>
-    public void Record(string serviceUid, int status, TimeSpan? duration)
+    public void Record(string serviceUid, int status, TimeSpan? duration) =>
+        Add(_current.GetOrAdd(serviceUid, static _ => new long[ServiceTraffic.RowLength]), status, duration);
+
+    /// <summary>Returns a row's counts, and resets them. Thread-safe.</summary>
+    public static long[] Drain(long[] counts)
     {
-        var counts = _current.GetOrAdd(serviceUid, static _ => new long[ServiceTraffic.RowLength]);
+        var drained = new long[counts.Length];
+        for (var index = 0; index < counts.Length; index++) drained[index] = Interlocked.Exchange(ref counts[index], 0);
+        return drained;
+    }
+
+    /// <summary>Counts a request in a row. Thread-safe.</summary>
+    public static void Add(long[] counts, int status, TimeSpan? duration)
+    {
         Interlocked.Increment(ref counts[ServiceTraffic.RequestsIndex]);
         if (status >= 500) Interlocked.Increment(ref counts[ServiceTraffic.ErrorsIndex]);
         if (duration is not { TotalMilliseconds: var milliseconds }) return;
@@ -44,12 +55,7 @@ internal sealed class TrafficMeter(TimeProvider time)
         var sums = new Dictionary<string, long[]>();
         foreach (var (service, counts) in _current)
         {
-            var taken = new long[counts.Length];
-            for (var index = 0; index < taken.Length; index++)
-            {
-                taken[index] = Interlocked.Exchange(ref counts[index], 0);
-            }
-
+            var taken = Drain(counts);
             if (taken.Any(count => count > 0)) _past.Enqueue((_reportedAt, service, taken));
         }
 

@@ -22,7 +22,10 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
     /// <summary>Null if the Service or its port does not exist.</summary>
     public string? ServiceUid { get; private init; }
 
-    public static Upstream Of(ServicePort port, IEnumerable<EndpointSlice> slices, string? serviceUid = null)
+    /// <summary>Null unless the Service is that of an app.</summary>
+    public ServedApp? App { get; private init; }
+
+    public static Upstream Of(ServicePort port, IEnumerable<EndpointSlice> slices, Service? service = null)
     {
         IPEndPoint[] Select(Func<EndpointConditions?, bool> isWanted) =>
         [
@@ -39,7 +42,8 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
             Select(state => state is { Ready: false, Serving: not false, Terminating: true }),
             port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "grpc")
         {
-            ServiceUid = serviceUid,
+            ServiceUid = service?.Metadata.Uid,
+            App = service is null ? null : ServedApp.Of(service),
             ReadyPods = [.. slices.SelectMany(slice => slice.Endpoints).Where(one => one.Conditions?.Ready != false)
                 .Select(one => one.TargetRef?.Uid ?? "none")],
         };

@@ -33,6 +33,8 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
     private long _loadedUntil;
     private long _sampledAt;
 
+    public required AppUsageRecorder Apps { get; init; }
+
     public void Start()
     {
         Load();
@@ -73,6 +75,7 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
         var before = _before;
         var host = HostSample.Read(runner.Actors, runtime);
         var now = _sampledAt = time.GetUtcNow().ToUnixTimeSeconds();
+        Apps.BeginRound(time.GetUtcNow());
         var runs = new Dictionary<(string, int, int), SessionSample>();
         foreach (var actor in runner.Actors)
         {
@@ -92,9 +95,11 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
                 // Until a run is sampled, its peak stays in the kernel.
                 if (before is null || (!isKnown && used.Started < before.At)) continue;
                 var bytes = Math.Max(used.MemoryBytes, runtime.MeterOf(pod, index, attempt)?.ResetPeak() ?? 0);
-                Add(pod, index, isKnown
+                var sample = isKnown
                     ? SampleOf(used.CpuSince(earlier), before.At, bytes)
-                    : SampleOf(used.TotalCpu, used.Started, bytes));
+                    : SampleOf(used.TotalCpu, used.Started, bytes);
+                Add(pod, index, sample);
+                Apps.Add(pod, sample);
             }
         }
 
@@ -155,6 +160,7 @@ internal sealed class UsageRecorder(UsageHistoryStore history, PodRunner runner,
     {
         if (_before is null) return ValueTask.CompletedTask;
         RecordExits();
+        Apps.Flush(time.GetUtcNow());
         Save();
         return ValueTask.CompletedTask;
     }

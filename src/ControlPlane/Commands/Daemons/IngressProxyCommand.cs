@@ -14,7 +14,10 @@ internal static class IngressProxyCommand
         command.SetAction(async (_, stop) =>
         {
             var log = new ConsoleLog(terminal.Error.Unescaped);
-            await using var proxy = new IngressProxyHost(ProxyPod.FromEnvironment(), TimeProvider.System, log);
+            await using var proxy = new IngressProxyHost(ProxyPod.FromEnvironment(), TimeProvider.System, log)
+            {
+                History = terminal.Out.Unescaped,
+            };
             await proxy.RunAsync(stop);
             return ExitCode.Success;
         });

@@ -26,8 +26,8 @@ internal sealed class AppCommand(Terminal terminal)
         """)
     {
         List(),
-        Report("status", "Show the current release, URL, processes and traffic.", AppReports.StatusAsync),
-        Report("releases", "List the retained releases.", AppReports.ReleasesAsync),
+        Report("status", "Show the current release, URL, health, processes and traffic.", AppReports.StatusAsync),
+        Report("releases", "List the retained releases and the failed deploys.", AppReports.ReleasesAsync),
         Rollback(),
         new Command("config", "Read and change the environment variables.") { Set(), Unset(), Get() },
         new Command("domains", "List and change the host names.")
@@ -41,6 +41,7 @@ internal sealed class AppCommand(Terminal terminal)
         Rules.Allowlist(),
         Rules.Redirect(),
         Rules.Maintenance(),
+        Rules.RequestLog(),
         Scale(),
         Restart(),
         Logs(),

@@ -51,6 +51,14 @@ internal sealed class AppRuleCommands(
         };
     }
 
+    public Command RequestLog() => new("request-log", "Add every request to the app's log.")
+    {
+        Define(new("on", "Log each request, without its query string and headers."),
+            (app, _, stop) => AppChanges.SetRequestLogAsync(app, isOn: true, stop)),
+        Off("Log only the requests that the proxy fails.",
+            (app, stop) => AppChanges.SetRequestLogAsync(app, isOn: false, stop)),
+    };
+
     public Command Redirect()
     {
         var from = new Argument<string>("FROM") { Description = "Such as www.example.com" };

@@ -47,6 +47,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "app rules -a web", "app password on -a web", "app password off -a web", "app allowlist set ::1 -a web",
         "app allowlist off -a web", "app redirect add a b -a web", "app redirect remove a -a web",
         "app maintenance on -a web", "app maintenance off -a web",
+        "app request-log on -a web", "app request-log off -a web",
         "app restart -a web", "app domains list -a web", "app domains add a -a web", "app domains remove a -a web",
         "app prune -a web --keep 1", "app db shell redis -a web", "app db export redis FILES/out -a web",
         "app db import redis FILES/job.yaml -a web", "app db backup redis -a web", "app db restore redis -a web",

@@ -1,0 +1,63 @@
+using ControlPlane.Agent.History;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Wire;
+
+namespace ControlPlane.Agent.Usage;
+
+/// <summary>Adds up the usage of each app's processes, and stores a line for each minute. Not thread-safe.</summary>
+internal sealed class AppUsageRecorder(HistoryStore history)
+{
+    private readonly Dictionary<(string Namespace, string App), Sums> _apps = [];
+    private long _minute;
+
+    /// <summary>Starts a round, in which each container is added once. Stores a minute that has ended.</summary>
+    public void BeginRound(DateTimeOffset now)
+    {
+        if (AppSample.MinuteOf(now) != _minute) Flush(now);
+        _minute = AppSample.MinuteOf(now);
+        foreach (var sums in _apps.Values) sums.RoundBytes = 0;
+    }
+
+    public void Add(Pod pod, UsageSample sample)
+    {
+        // A database has no process label, and a build no controller.
+        if (pod.Metadata is not { Labels: { } labels, ControllerRef: not null }) return;
+        if (!labels.ContainsKey(AppLabels.Process)) return;
+        if (labels.GetValueOrDefault(AppLabels.App) is not { Length: > 0 } app) return;
+
+        var key = (pod.Metadata.Namespace!, app);
+        if (!_apps.TryGetValue(key, out var sums)) _apps[key] = sums = new();
+        sums.CpuMilliseconds += (long)sample.CpuMilli * sample.Seconds;
+        sums.RoundBytes += sample.MemoryBytes;
+        sums.PeakBytes = Math.Max(sums.PeakBytes, sums.RoundBytes);
+    }
+
+    public void Flush(DateTimeOffset now)
+    {
+        try
+        {
+            foreach (var ((@namespace, app), sums) in _apps)
+            {
+                var sample = new AppSample(AppSample.Usage, _minute, [sums.CpuMilliseconds, sums.PeakBytes]);
+                history.Append(@namespace, app, HistoryQuery.Metrics, [(now, sample.Format())]);
+            }
+        }
+        catch (IOException)
+        {
+            // A full disk leaves a gap in the charts, and must not stop the sampling that reclaiming needs.
+        }
+
+        _apps.Clear();
+    }
+
+    private sealed class Sums
+    {
+        public long CpuMilliseconds { get; set; }
+
+        public long RoundBytes { get; set; }
+
+        public long PeakBytes { get; set; }
+    }
+}
