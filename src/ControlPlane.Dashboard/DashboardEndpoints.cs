@@ -26,8 +26,8 @@ public static class DashboardEndpoints
     private const int TicketLengthMax = 16 * 1024;
 
     /// <summary>
-    /// Maps the pages, <c>/live</c>, <c>/log</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets and
-    /// <see cref="ToolEndpoints"/>, for which the server must accept WebSockets.
+    /// Maps the pages, <c>/live</c>, <c>/log</c>, <c>/home</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets
+    /// and <see cref="ToolEndpoints"/>, for which the server must accept WebSockets.
     /// </summary>
     /// <param name="login">Validates login links and sessions.</param>
     /// <param name="stopping">Cancels watches and live connections.</param>
@@ -59,8 +59,14 @@ public static class DashboardEndpoints
             await actions.ServeAsync(context, session.User, sources.Kinds());
         });
         MapStream("/live", pages.SendAsync);
-        MapStream("/log", (context, view, session, cancellationToken) => view is { About: null, App: null }
-            ? null : logs.SendAsync(context, view, session, cancellationToken));
+        MapStream("/log", (context, view, session, cancellationToken) => view switch
+        {
+            { App: not null } => new AppLogStream(context, view, session, time).SendAsync(cancellationToken),
+            { About: not null } => logs.SendAsync(context, view, session, cancellationToken),
+            _ => null,
+        });
+        MapStream("/home", (context, _, session, cancellationToken) =>
+            context.Response.WriteAsync(HomeOf(session.User, cluster.Snapshot()), cancellationToken));
         MapAssets(routes);
         return routes;
 
@@ -92,6 +98,15 @@ public static class DashboardEndpoints
                     // The browser disconnected, or the server is shutting down.
                 }
             });
+    }
+
+    // The first page. Whoever sees nodes, or any workload besides apps, needs the overview.
+    private static string HomeOf(IDashboardUser user, ClusterSnapshot cluster)
+    {
+        var visible = new VisibleCluster(user).Of(cluster);
+        var hasOnlyApps = visible is { Nodes: [], Workloads: [_, ..] }
+            && visible.Workloads.All(one => one.Item.Metadata.Labels?.ContainsKey(AppKey.Label) == true);
+        return hasOnlyApps ? "/apps" : "/";
     }
 
     // Samples the store's revision every second, so that a page can show the cluster at an earlier time.

@@ -89,8 +89,8 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await SeeAsync(browser, Reasons);
         await ApplyExampleAsync("website");
         await browser.DoAsync("fits", "judged", "picture now",
-            // The second tab, its filter and the first search result.
-            "press 2", "at /work", "see website/hello", "see next in", "press /", "type deployment crash",
+            // The third tab, its filter and the first search result.
+            "press 3", "at /work", "see website/hello", "see next in", "press /", "type deployment crash",
             "at /work?q=deployment+crash", "see 1 of ", "fits", "judged",
             "press Enter", "at /o/apps/deployments/default/crash", "see 1 pod: ", "see begins",
             "see replicaset/crash-", "see YAML", "press y",
@@ -107,12 +107,12 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await browser.DoAsync("open /o/apps/deployments/default/probed", "see Shell in c", "press s",
             "find #terminal .xterm.focus", "type echo answer $((6 * 7))", "press Enter", "see answer 42",
             "judged", "click Disconnect",
-            "press 3", "at /nodes", "see 1 of 1 ready", "hover deployment/probed", "find .cell.lit",
+            "press 4", "at /nodes", "see 1 of 1 ready", "hover deployment/probed", "find .cell.lit",
             "click queue", "at /nodes?by=queue", "see default: 1", "fits", "judged",
             "click used", "see of its CPU",
             "press /", "type drain node", "press Enter", "see would be pending", "press Escape",
             "open /queues", "see production", "see toobig", "find svg.line", "fits", "judged",
-            "press 5", "at /cluster", "see (this server)", "see cluster CA", "fits", "judged",
+            "press 6", "at /cluster", "see (this server)", "see cluster CA", "fits", "judged",
             // The page has only the newest events, and crash loops keep adding more.
             "press /", "type toobig", "see FailedScheduling");
 
@@ -120,7 +120,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await browser.DoAsync("open /o/core/pods/default/unknown", "see This object does not exist",
             // Only the card of an existing pod shows when its problem started.
             "back-to since", "see as of", "see executable file not found in $PATH", "fits", "judged",
-            "press 2", "see pod/unknown", "see as of", "click Play", "at /work");
+            "press 3", "see pod/unknown", "see as of", "click Play", "at /work");
 
         Task ApplyExampleAsync(string name) =>
             kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "examples", $"{name}.yaml"));

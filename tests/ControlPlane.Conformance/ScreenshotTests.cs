@@ -1,11 +1,10 @@
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance;
 
 /// <summary>Builds the cluster that the manual's screenshots show. <c>.ci/long.d/screenshots</c> saves them.</summary>
-public sealed class ScreenshotTests : IDisposable
+public sealed class ScreenshotTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const string Crash = "echo 'FATAL: cannot connect to ledger-db:5432: connection refused' >&2; exit 1";
 
@@ -34,65 +33,54 @@ public sealed class ScreenshotTests : IDisposable
 
         """;
 
-    private const string Appfile = """
-        schedules:
-          report: {schedule: "0 * * * *", command: echo sales are up}
-        """;
-
     private const string Procfile = """
         web: busybox httpd -f -p $PORT
         worker: sh send-receipts
         """;
 
-    private const string Worker = "while true; do i=$((i + 1)); echo sent the receipt for order $i; sleep 2; done";
+    private const string Worker =
+        "trap exit TERM; while true; do i=$((i + 1)); echo sent the receipt for order $i; sleep 2; done";
 
-    private static readonly TimeSpan Timeout = JsonCluster.Timeout;
+    private readonly DevShop _shop = new(output);
 
-    private readonly Scratch _scratch = new();
-
-    public void Dispose() => _scratch.Dispose();
+    public ValueTask DisposeAsync() => _shop.DisposeAsync();
 
     [Fact(Explicit = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "screenshots")]
     public async Task The_pages_in_the_manual_show_apps_problems_and_queues()
     {
-        using var hub = new FakeRegistry();
-        hub.Add("library/busybox", BusyBoxImage.Build());
-        var (registry, address) = await hub.ServeAsync();
-        await using var serving = registry;
-        Dictionary<string, string> environment = new() { ["CONTROLPLANE_REGISTRIES"] = $"docker.io=http://{address}" };
-        await using var dev = BinaryProcess.Start(BinaryProcess.BinaryPath, _scratch.DirectoryPath, environment,
-            ["dev", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "11"]);
-        await dev.WaitForLineAsync("Ready: ", Timeout);
-        var kubeconfig = _scratch[".controlplane/kubeconfig"];
-        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, kubeconfig, _scratch);
+        await _shop.StartAsync("--simulated-nodes", "11");
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, _shop.KubeConfig, _shop.Scratch);
+        _shop.Write("Procfile", Procfile);
+        _shop.Write("send-receipts", Worker);
+        _shop.Write("index.html", "Open");
+        await _shop.DeployAsync();
+        await VisitAsync(visitorCount: 1);
+        await _shop.RunAsync("app config set -a shop CURRENCY=EUR");
+        await VisitAsync(visitorCount: 1);
+        _shop.Write("index.html", "On sale");
+        await _shop.DeployAsync();
+        await VisitAsync(visitorCount: 2);
 
-        Directory.CreateDirectory(_scratch["shop"]);
-        await File.WriteAllTextAsync(_scratch["shop/Procfile"], Procfile);
-        await File.WriteAllTextAsync(_scratch["shop/Appfile.yaml"], Appfile);
-        await File.WriteAllTextAsync(_scratch["shop/send-receipts"], Worker);
-        await DeployAsync("Open");
-        await ToolBrowser.RunAsync(_scratch, kubeconfig, null, "app", "config", "set", "-a", "shop", "CURRENCY=EUR");
-        await DeployAsync("On sale");
+        await using var browser = await Browser.OpenAsync(_shop.Server, _shop.Scratch);
+        await browser.DoAsync("see Problems", "open /apps", "follow #apps .name a", "see sent the receipt",
+            "find [data-chart=Latency]", "find [data-chart=Memory]", "see at that backup", "picture app");
+
         await kubectl.OkWithInputAsync(Teams + string.Concat(Workloads()), "apply", "-f", "-");
         await kubectl.OkAsync("-n", "payments", "set", "env", "deployment/checkout", "LEDGER=ledger-db");
+        await browser.DoAsync("open /", "see ledger-db:5432", "see has reached its limit", "see is crash-looping",
+            "picture now", "open /o/apps/deployments/payments/checkout", "see ledger-db:5432", "picture object",
+            "open /packing", "see sim-00001", "picture packing");
+    }
 
-        await using var browser = await Browser.OpenAsync(dev, _scratch);
-        await browser.DoAsync("see ledger-db:5432", "see has reached its limit", "see is crash-looping", "picture now",
-            "open /o/apps/deployments/payments/checkout", "see ledger-db:5432", "picture object",
-            "open /packing", "see sim-00001", "picture packing",
-            "open /apps", "follow #apps .name a", "see sent the receipt", "see ms p95", "picture app");
-        dev.Interrupt();
-        await dev.WaitForExitAsync(Timeout);
-
-        async Task DeployAsync(string page)
-        {
-            await File.WriteAllTextAsync(_scratch["shop/index.html"], page);
-            var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _scratch.DirectoryPath, environment,
-                ["deploy", "shop", "--from", "busybox"], Timeout);
-            Assert.True(result.ExitCode == 0, result.ToString());
-        }
+    // The charts have a step for each minute, so visitors come until the current one has ended.
+    private async Task VisitAsync(int visitorCount)
+    {
+        var first = DateTime.UtcNow.Minute;
+        await Eventually.BecomesAsync(
+            () => Task.WhenAll(Enumerable.Range(0, visitorCount).Select(_ => _shop.VisitAsync("/"))),
+            _ => DateTime.UtcNow.Minute != first, DevShop.Timeout);
     }
 
     // The large pods go to simulated nodes.

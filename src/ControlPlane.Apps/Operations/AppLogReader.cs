@@ -3,6 +3,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Apps.Releases;
+using ControlPlane.Cli.Follow;
 
 namespace ControlPlane.Apps.Operations;
 
@@ -16,6 +17,10 @@ internal sealed class AppLogReader(AppStore store, ILogHistory history)
         if (query.Tail is not { } left) return lines;
         return lines.Where(line => line.IsNotice || left-- > 0).Reverse();
     }
+
+    /// <summary>Like <see cref="ReadAsync"/>, but a notice has the text that <c>app logs</c> prints.</summary>
+    public IAsyncEnumerable<HistoryLine> ReadDescribedAsync(HistoryQuery query, CancellationToken stop) =>
+        ReadAsync(query, stop).Select(line => line with { Text = HistoryPrinter.Describe(line) });
 
     private async IAsyncEnumerable<HistoryLine> MergeAsync(
         HistoryQuery query, [EnumeratorCancellation] CancellationToken stop)
@@ -47,6 +52,8 @@ internal sealed class AppLogReader(AppStore store, ILogHistory history)
                 if (!Timestamps.TryParse(release.Time, out var time)) continue;
                 Add(time, $"Released v{release.Number} by {release.User}: {release.Description}");
             }
+
+            foreach (var failed in await FailedDeploys.ListAsync(store, stop)) Add(failed.Time, failed.Summary);
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {

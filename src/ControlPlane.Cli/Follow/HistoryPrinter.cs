@@ -35,6 +35,15 @@ internal sealed class HistoryPrinter(
     /// <summary>Returns whether a server may have rejected the route because it is older than 0.5.</summary>
     public static bool IsUnavailable(ApiException error) => error.Status.Code is 403 or 404 or 405;
 
+    /// <summary>Returns a notice as a sentence that names its node, and the text of any other line.</summary>
+    public static string Describe(HistoryLine line) => line.Kind switch
+    {
+        HistoryKind.MissingNode => $"the log history of node {line.Node} is missing: {line.Text}",
+        HistoryKind.Gap => $"lines of {line.Pod ?? line.Source ?? "this namespace"} on node {line.Node} before "
+            + $"{Timestamps.Format(line.Time)} may be missing: {line.Text}",
+        _ => line.Text,
+    };
+
     public async Task PrintAsync(HistoryQuery query, bool follows, CancellationToken stop)
     {
         await ReadAsync(query, stop);
@@ -73,11 +82,10 @@ internal sealed class HistoryPrinter(
                 case HistoryKind.MissingNode:
                     if (line.Text == HistoryLine.OldAgent) oldNodes.Add(line.Label);
                     else _lacksNodes = true;
-                    Warn(line.Label, $"the log history of node {line.Node} is missing: {line.Text}");
+                    Warn(line.Label, Describe(line));
                     break;
                 case HistoryKind.Gap:
-                    Warn($"{line.Node}/{line.Log}", $"lines of {line.Pod ?? line.Source ?? "this namespace"} on node "
-                        + $"{line.Node} before {Timestamps.Format(line.Time)} may be missing: {line.Text}");
+                    Warn($"{line.Node}/{line.Log}", Describe(line));
                     break;
                 default:
                     Print(line);

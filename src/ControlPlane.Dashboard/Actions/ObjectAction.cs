@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
@@ -36,9 +35,9 @@ internal sealed record CreateChange(ResourceDescriptor Resource, string Namespac
 
 internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange(ViewerPermission.On("delete", Key));
 
-/// <summary>Releases an earlier version of an app again.</summary>
-internal sealed record RollbackChange(AppKey App, int Number)
-    : ActionChange(new ViewerPermission("update", Deployment.Resource, App.Namespace));
+/// <summary>Runs the code of an <c>app</c> command as the user.</summary>
+internal sealed record AppChange(ViewerPermission Permission, Func<IAppAccess, CancellationToken, Task> RunAsync)
+    : ActionChange(Permission);
 
 /// <summary>Cordons a node and evicts its pods.</summary>
 internal sealed record DrainChange(string Node)

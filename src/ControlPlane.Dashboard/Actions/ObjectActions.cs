@@ -70,7 +70,9 @@ internal static class ObjectActions
             || !int.TryParse(labels.Text(AppKey.ReleaseLabel), CultureInfo.InvariantCulture, out var number)) return [];
         var app = new AppKey(target.Item.Namespace!, name);
         var command = $"controlplane app rollback -n {app.Namespace} -a {name} v{number}";
-        return [new("rollback", $"Roll back to v{number}", command, new RollbackChange(app, number))];
+        var permission = new ViewerPermission("update", Deployment.Resource, app.Namespace);
+        var change = new AppChange(permission, (apps, stop) => apps.RollBackAsync(app, number, stop));
+        return [new("rollback", $"Roll back to v{number}", command, change)];
     }
 
     private static ObjectAction Restart(Target target) => new("restart", "Restart", target.Command("rollout restart"),

@@ -27,6 +27,7 @@ async function redeem() {
   const response = await fetch('/login', { method: 'POST', body: ticket });
   if (response.ok) {
     storage.setItem('session', await response.text());
+    sessionStorage.removeItem('visited');
     return '';
   }
   return 'This link was already used, has expired, or is for another cluster.';
@@ -142,6 +143,16 @@ document.addEventListener('click', ({ target }) => {
 document.addEventListener('change', ({ target }) => {
   if (target.matches('select[data-param]')) goTo(target.dataset.param, target.value);
 });
+addEventListener('setparam', ({ detail }) => goTo(detail.name, detail.value));
+
+// A click on an app's chart shows the log up to the end of that step.
+document.addEventListener('click', ({ target, clientX }) => {
+  const chart = target.closest?.('svg[data-start]');
+  if (!chart) return;
+  const { left, width } = chart.getBoundingClientRect();
+  const steps = Math.ceil((clientX - left) / width * chart.dataset.count);
+  goTo('until', new Date(Date.parse(chart.dataset.start) + steps * chart.dataset.step * 1000).toISOString());
+});
 
 function showSteps(steps) {
   for (const { id, start, removed, lines } of steps) {
@@ -160,14 +171,20 @@ function showSteps(steps) {
 }
 
 const units = [[86400, 'd'], [3600, 'h'], [60, 'min'], [1, 's']];
+const timeFormats = {
+  clock: { timeStyle: 'medium' },
+  minute: { timeStyle: 'short', hourCycle: 'h23' },
+  day: { weekday: 'short', hour: '2-digit', minute: '2-digit', hourCycle: 'h23' },
+};
 function showAges(root) {
   const past = find('moment').querySelector('time');
   const now = past ? new Date(past.dateTime) : Date.now();
   for (const time of root.querySelectorAll('time')) {
     const seconds = Math.abs(Math.round((now - new Date(time.dateTime)) / 1000));
     const [size, unit] = units.find(([size]) => seconds >= 2 * size) ?? [1, 's'];
-    const text = time.className === 'clock'
-      ? new Date(time.dateTime).toLocaleTimeString() : `${Math.floor(seconds / size)} ${unit}`;
+    const format = timeFormats[time.className];
+    const text = format
+      ? new Date(time.dateTime).toLocaleString(undefined, format) : `${Math.floor(seconds / size)} ${unit}`;
     if (time.textContent !== text) time.textContent = text;
     time.title = new Date(time.dateTime).toLocaleString();
   }
@@ -242,7 +259,7 @@ function highlightNodes() {
 for (const kind of ['mouseover', 'mouseleave', 'focusin', 'focusout']) find('map')?.addEventListener(kind, highlightNodes);
 
 // The same shortcuts as k9s.
-const keys = { s: '[data-shell]', y: '#yaml summary', r: '#verdict [data-do=restart]' };
+const keys = { s: '[data-shell]', y: '#yaml summary', r: '#verdict [data-do$=restart]' };
 function moveFocus(step) {
   const rows = [...document.querySelectorAll('main .card, main tr')].map(row => row.querySelector('a')).filter(Boolean);
   rows[rows.indexOf(document.activeElement) + step]?.focus();
@@ -276,10 +293,12 @@ const dialog = find('ask');
 let pending;
 function openDialog({ do: name, of, command, number, revision }, label) {
   const isEdit = name === 'edit';
+  const isVariable = name === 'app-set';
   const hasPlan = name === 'drain' || name === 'revert';
   pending = { name, of, revision: Number(revision ?? 0), isPreviewed: !isEdit && !hasPlan,
     before: find('yaml')?.querySelector('.yaml')?.textContent };
-  find('question').textContent = `${label}: ${of.split('/').at(-1)}`;
+  find('question').textContent = isVariable ? label : `${label}: ${of.split('/').at(-1)}`;
+  find('variable').hidden = find('variable').disabled = !isVariable;
   find('line').textContent = command;
   find('count').hidden = !number;
   find('number').value = number ?? '';
@@ -290,6 +309,7 @@ function openDialog({ do: name, of, command, number, revision }, label) {
   find('go').textContent = isEdit ? 'Check' : label;
   dialog.showModal();
   if (number) find('number').select();
+  if (isVariable) find('variable-name').focus();
   if (hasPlan) act(true);
 }
 
@@ -303,12 +323,14 @@ async function act(isTrial) {
   const { name, of, before, revision } = now;
   find('go').disabled = true;
   if (name === 'rollback') showResult('Rolling back. This continues if you close the dialog.');
+  if (name.startsWith('app-')) showResult('In progress. This continues if you close the dialog.');
+  const variable = name === 'app-set' ? { name: find('variable-name').value.trim(), value: find('variable-value').value } : {};
   try {
     const response = await fetch(`/do?at=${encodeURIComponent(of)}`, {
       method: 'POST',
       headers: { Authorization: `Bearer ${storage.getItem('session')}`, 'Content-Type': 'application/json' },
       body: JSON.stringify({ do: name, number: find('count').hidden ? null : find('number').valueAsNumber, isTrial,
-        revision, before: name === 'edit' ? before : null, after: name === 'edit' ? find('text').value : null }),
+        ...variable, revision, before: name === 'edit' ? before : null, after: name === 'edit' ? find('text').value : null }),
     });
     if (now !== pending || !dialog.open) return;
     if (!response.ok) return showResult(await response.text() || `The server returned ${response.status}.`);
@@ -343,6 +365,7 @@ dialog.addEventListener('submit', event => {
   event.preventDefault();
   act(!pending.isPreviewed);
 });
+dialog.addEventListener('close', () => { find('variable-name').value = find('variable-value').value = ''; });
 find('leave').addEventListener('click', () => dialog.close());
 find('text').addEventListener('input', () => {
   pending.isPreviewed = false;
@@ -364,8 +387,18 @@ setInterval(() => {
   if (!moving && !playing) showTime();
 }, 1000);
 
+// A visit that starts at / goes to the user's first page. Later in that tab, / is the overview.
+async function goHome() {
+  const isStart = !sessionStorage.getItem('visited');
+  sessionStorage.setItem('visited', 'true');
+  if (!isStart || location.pathname + location.search !== '/') return;
+  const response = await openStream('/home');
+  if (await response.text() === '/apps') location.replace('/apps');
+}
+
 const problem = await redeem().catch(() => 'The server is not responding; reload the page.');
 if (storage.getItem('session')) {
+  goHome().catch(() => {});
   follow('/live', showSteps, () => { for (const id of Object.keys(texts)) delete texts[id]; }, setState);
   document.body.dataset.session = 'open';
   dispatchEvent(new Event('session'));

@@ -14,6 +14,9 @@ public sealed record AppKey(string Namespace, string Name)
 
     public string Address => $"/apps/{Namespace}/{Name}";
 
+    /// <summary>What the app's log and charts need.</summary>
+    internal ViewerPermission LogPermission => new("get", Pod.Resource, Namespace, Subresource: "log");
+
     /// <returns>Null if the path is not that of an app's page.</returns>
     public static AppKey? Find(string path) =>
         path.Split('/') is ["", "apps", { Length: > 0 } place, { Length: > 0 } name] ? new(place, name) : null;
@@ -23,9 +26,7 @@ public sealed record AppKey(string Namespace, string Name)
     public IEnumerable<ClusterItem> ItemsOf(ResourceDescriptor kind, ClusterSnapshot cluster) =>
         cluster.ItemsOf(kind).Where(Owns).OrderBy(item => item.Key.Name, StringComparer.Ordinal);
 
-    /// <summary>Returns the pods of the app's processes, newest first.</summary>
-    public IEnumerable<Pod> Pods(ClusterSnapshot cluster) => Deployments(cluster)
-        .SelectMany(item => cluster.PodsOf(item.Key)).OrderByDescending(pod => pod.Metadata.CreationTimestamp);
+    internal AppHealth HealthIn(ClusterSnapshot cluster) => AppHealth.Of(cluster, Namespace, Name);
 
     private bool Owns(ClusterItem item) =>
         item.Key.Namespace == Namespace && item.Metadata.Labels?.GetValueOrDefault(Label) == Name;

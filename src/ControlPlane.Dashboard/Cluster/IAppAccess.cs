@@ -1,8 +1,9 @@
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Reads and rolls back the apps of <c>controlplane deploy</c>, as one user.</summary>
+/// <summary>Reads and operates the apps of <c>controlplane deploy</c>, as one user.</summary>
 public interface IAppAccess
 {
     /// <returns>Null if the ConfigMap is not a valid release.</returns>
@@ -14,7 +15,30 @@ public interface IAppAccess
     /// <summary>Releases an earlier version again, and waits until its processes are ready.</summary>
     /// <exception cref="Api.Errors.ApiException">The rollback failed, and was reverted.</exception>
     Task RollBackAsync(AppKey app, int number, CancellationToken cancellationToken);
+
+    /// <summary>Like <c>app restart</c>. This and the next three report every failure as an ApiException.</summary>
+    Task RestartAsync(AppKey app, string process, CancellationToken cancellationToken);
+
+    /// <summary>Like <c>app config set</c>.</summary>
+    Task SetVariableAsync(AppKey app, string name, string value, CancellationToken cancellationToken);
+
+    /// <summary>Like <c>app run --detach</c>.</summary>
+    Task RunScheduleAsync(AppKey app, string schedule, CancellationToken cancellationToken);
+
+    /// <summary>Like <c>app db backup</c>.</summary>
+    Task BackUpAsync(AppKey app, string engine, CancellationToken cancellationToken);
+
+    /// <summary>Returns the app's failed deploys, newest first, given the ConfigMaps of its namespace.</summary>
+    internal IEnumerable<FailedDeployRow> FailedDeploysOf(AppKey app, IEnumerable<ResourceObject> configMaps);
+
+    /// <summary>Like <c>app logs</c>. The lines are oldest first.</summary>
+    /// <exception cref="Api.Errors.ApiException">403 without <see cref="AppKey.LogPermission"/>.</exception>
+    internal IAsyncEnumerable<HistoryLine> ReadLogAsync(
+        AppKey app, HistoryQuery query, CancellationToken cancellationToken);
 }
+
+internal sealed record FailedDeployRow(
+    DateTimeOffset Time, string Description, string User, string Reason, bool IsInterrupted);
 
 /// <param name="Item">The ConfigMap that stores the release.</param>
 /// <param name="Commands">By process name.</param>

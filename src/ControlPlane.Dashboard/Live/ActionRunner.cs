@@ -26,6 +26,7 @@ internal sealed class ActionRunner(
         if (request.Do is "edit" or "revert") return await EditAsync(user, item, request, cancellationToken);
         var visible = new VisibleCluster(user).Of(cluster.Snapshot());
         var action = ObjectActions.Of(item, visible, time.GetUtcNow(), request.Number)
+            .Concat(AppActions.Of(item, request.Name ?? "", request.Value ?? ""))
             .FirstOrDefault(one => one.Name == request.Do)
             ?? throw ApiErrors.NotNow($"{about} has changed, and the action \"{request.Do}\" is not available");
         // Checked first, so that a drain does not cordon a node that it cannot empty.
@@ -40,10 +41,10 @@ internal sealed class ActionRunner(
             DeleteChange it => user.Client.DeleteAsync(
                 it.Key, new(DeletePropagation.Background, Uid: it.Uid), cancellationToken),
             // Continues if the page is closed.
-            RollbackChange it => user.Apps.RollBackAsync(it.App, it.Number, stopping),
+            AppChange it => it.RunAsync(user.Apps, stopping),
             _ => throw new InvalidOperationException($"unsupported action {action.Change}"),
         });
-        return new($"Done: {action.Label}, {about.Name}", IsDone: true);
+        return new($"Done: {action.Label}, {request.Name ?? about.Name}", IsDone: true);
     }
 
     private static async Task<ActionResponse> DrainAsync(
@@ -79,9 +80,10 @@ internal sealed class ActionRunner(
 /// <param name="Before">For an edit, the original YAML.</param>
 /// <param name="After">For an edit, the modified YAML.</param>
 /// <param name="Revision">For a revert, the revision of the change to undo.</param>
+/// <param name="Name">With <paramref name="Value"/>, the variable to set.</param>
 internal sealed record ActionRequest(
     string Do, int? Number = null, bool IsTrial = false, string? Before = null, string? After = null,
-    long Revision = 0);
+    long Revision = 0, string? Name = null, string? Value = null);
 
 /// <param name="Text">The message for the user.</param>
 /// <param name="IsDone">False if the action is incomplete and the request must be repeated.</param>

@@ -74,6 +74,8 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
                 Lists = lists.ToImmutable(),
                 Apps = view.Tab != "Apps" ? []
                     : AppRow.Among(lists[ConfigMap.Resource], lists[IngressView.Resource], user.Apps),
+                FailedDeploys = view.App is null ? []
+                    : [.. user.Apps.FailedDeploysOf(view.App, lists[ConfigMap.Resource])],
             };
         }
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Dashboard.Usage;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Live;
@@ -16,6 +17,8 @@ internal sealed class OpenPage(
     private readonly SemaphoreSlim _renderLock = new(1, 1);
     private readonly VisibleCluster _visible = new(user);
     private readonly CatalogReader _catalog = reader.CatalogFor(user);
+    private readonly AppMetricsPoller? _metrics = first.App is null ? null
+        : new(first.App, ChartPeriod.Of(first.Period), first.Until, user, time);
     private readonly PageView _blank = first;
     private PageView _view = first;
     private ClusterSnapshot? _shown;
@@ -44,6 +47,8 @@ internal sealed class OpenPage(
                 view = view with { Catalog = catalog, Usage = usage };
             }
 
+            var metrics = _metrics is null ? null : await _metrics.PollAsync(cancellationToken);
+            if (!ReferenceEquals(metrics, view.Metrics)) view = view with { Metrics = metrics };
             if (ReferenceEquals(snapshot, _shown) && ReferenceEquals(view, _view)) return _lines;
             var lines = new List<string[]>();
             foreach (var part in Sections) lines.Add((await renderer.RenderAsync(part, snapshot, view)).Split('\n'));

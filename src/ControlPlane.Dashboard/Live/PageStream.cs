@@ -17,6 +17,9 @@ internal sealed class PageStream(
     // The keep-alive interval, so that a dead connection is detected.
     private static readonly TimeSpan KeepAliveInterval = TimeSpan.FromSeconds(10);
 
+    // Some problems end by the passing of time, without a change to any object.
+    private static readonly TimeSpan SnapshotAgeMax = TimeSpan.FromMinutes(1);
+
     // Below this size, a page renders quickly even before its code is JIT-compiled.
     private const int WarmUpObjectCount = 10_000;
 
@@ -95,8 +98,8 @@ internal sealed class PageStream(
         {
             if (!_openByAddress.TryGetValue(KeyOf(view, session), out var page))
             {
-                page = new(
-                    view, session.User, session.Audience, () => past ?? cluster.Snapshot(), reader, renderer, time);
+                page = new(view, session.User, session.Audience, () => past ?? cluster.Snapshot(SnapshotAgeMax),
+                    reader, renderer, time);
                 _openByAddress[KeyOf(view, session)] = page;
             }
 

@@ -28,7 +28,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
-    /// <param name="view">The page of an app, a pod, or any object that owns pods.</param>
+    /// <param name="view">The page of a pod, or of any object that owns pods.</param>
     /// <exception cref="ApiException">403 if the user may not read these logs.</exception>
     public async Task SendAsync(
         HttpContext context, PageView view, DashboardSession session, CancellationToken cancellationToken)
@@ -103,7 +103,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
     private static ViewerPermission PermissionFor(PageView view)
     {
         // The pods of a workload are in its namespace, and those of a cluster-scoped object can be in any.
-        var place = view.App?.Namespace ?? view.About?.Namespace;
+        var place = view.About?.Namespace;
         var pod = view.About?.Resource == Pod.Resource ? view.About?.Name : null;
         return new("get", Pod.Resource, place, pod, "log");
     }
@@ -125,7 +125,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
     // An owner reference can name a UID in another namespace.
     private static IEnumerable<Pod> PodsOf(ClusterSnapshot snapshot, PageView view, string? place) =>
-        (view.About is { } about ? snapshot.PodsOf(about) : view.App!.Pods(snapshot))
+        snapshot.PodsOf(view.About!.Value)
         .Where(pod => pod.IsBound && (place is null || place == pod.Metadata.Namespace)).Take(PodsMax);
 
     private async Task ReadAsync(

@@ -17,6 +17,9 @@ public sealed record ObjectCatalog(ResourceRegistry Kinds)
     /// <summary>Null unless the page is that of an app.</summary>
     internal AppActivity? Activity { get; init; }
 
+    /// <summary>Those of the page's app, newest first.</summary>
+    internal IReadOnlyList<FailedDeployRow> FailedDeploys { get; init; } = [];
+
     /// <summary>The preferred version of each stored kind. Events are listed once, in the core group.</summary>
     public IEnumerable<ResourceDescriptor> Listable => Kinds.All
         .Where(kind => kind.Verbs.Contains("watch") && kind.Group != "events.k8s.io")

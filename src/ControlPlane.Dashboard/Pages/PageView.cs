@@ -23,9 +23,8 @@ public sealed record PageView(
     /// <summary>The tabs and their paths.</summary>
     public static readonly ImmutableArray<(string Path, string Tab)> Tabs =
     [
-        ("/", "Overview"), ("/work", "Workloads"), ("/nodes", "Nodes"), ("/queues", "Queues"),
+        ("/", "Overview"), ("/apps", "Apps"), ("/work", "Workloads"), ("/nodes", "Nodes"), ("/queues", "Queues"),
         ("/cluster", "Cluster"), ("/packing", "Packing"), ("/resources", "Resources"), ("/apply", "Apply"),
-        ("/apps", "Apps"),
     ];
 
     /// <summary>The sections in every page's frame: the displayed time, search results and the kinds.</summary>
@@ -47,8 +46,10 @@ public sealed record PageView(
 
     private static readonly ImmutableArray<PageSection> AppSections =
     [
-        new("verdict", typeof(AppProcesses), IsWide: true), new("app-details", typeof(AppDetails), IsWide: true),
-        new("releases", typeof(AppReleases), IsWide: true),
+        new("verdict", typeof(AppProcesses), IsWide: true), new("metrics", typeof(AppCharts), IsWide: true),
+        new("log-sources", typeof(AppLogSources)), new("failures", typeof(AppFailures)),
+        new("releases", typeof(AppReleases)), new("databases", typeof(AppDatabases), IsAside: true),
+        new("app-details", typeof(AppDetails), IsAside: true),
     ];
 
     public string ColorBy { get; init; } = ColorModes[0];
@@ -76,7 +77,7 @@ public sealed record PageView(
     /// <summary>On the queues page, the usage that the viewer may read.</summary>
     internal IReadOnlyList<QueueUsage> QueueUsages { get; init; } = [];
 
-    /// <summary>The days for which that usage is shown, as <see cref="UsagePeriod.Parse"/> takes them.</summary>
+    /// <summary>The <see cref="UsagePeriod"/> of that usage, or the <see cref="ChartPeriod"/> of an app.</summary>
     internal string Period { get; init; } = "";
 
     public IReadOnlyList<StatusTable> Facts { get; init; } = [];
@@ -101,6 +102,15 @@ public sealed record PageView(
 
     /// <summary>The app that the page shows, or null.</summary>
     public AppKey? App { get; init; }
+
+    /// <summary>The time at which an app's log ends, and that its charts include. Null for now.</summary>
+    internal DateTimeOffset? Until { get; init; }
+
+    /// <summary>The process or database whose log an app's page shows, or null for all processes.</summary>
+    internal string? LogSource { get; init; }
+
+    /// <summary>Null until the app's metrics have been read.</summary>
+    internal AppMetrics? Metrics { get; init; }
 
     /// <summary>Changes with the version or the definition of the page's kind. Empty if the page has no kind.</summary>
     internal string KindVersion => (Listing?.Kind ?? About?.Resource) is { } kind
@@ -142,11 +152,7 @@ public sealed record PageView(
             return view with { About = key, Sections = ObjectSections };
         }
 
-        if (AppKey.Find(path) is { } app)
-        {
-            return view with { Tab = "Apps", App = app, Namespace = app.Namespace, Sections = AppSections };
-        }
-
+        if (AppKey.Find(path) is { } app) return OfApp(view, app, Value("until"), Value("source"));
         if (view.Catalog.Listable.FirstOrDefault(kind => ObjectAddresses.Of(kind) == path) is { } listed)
         {
             return view with
@@ -166,6 +172,21 @@ public sealed record PageView(
         };
 
         string Value(string name) => values.GetValueOrDefault(name).ToString();
+    }
+
+    private static PageView? OfApp(PageView view, AppKey app, string until, string source)
+    {
+        var hasEnd = Timestamps.TryParse(until, out var end) && end.Year is > 1970 and < 9999;
+        if (!hasEnd && until != "") return null;
+        return view with
+        {
+            Tab = "Apps",
+            App = app,
+            Namespace = app.Namespace,
+            Sections = AppSections,
+            Until = hasEnd ? end : view.At,
+            LogSource = source == "" ? null : source,
+        };
     }
 
     // Empty if no tab has this path.

@@ -5,7 +5,10 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Client.Http;
@@ -15,7 +18,8 @@ using ControlPlane.Platform;
 namespace ControlPlane.Server.Hosting;
 
 /// <summary>Gives the dashboard the code of <c>controlplane app</c>.</summary>
-internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLogs logs) : IAppAccess, ILogSource
+internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLogs logs, ILogHistory history)
+    : IAppAccess, ILogSource
 {
     private const int LogBytesMax = 64 * 1024;
 
@@ -48,24 +52,66 @@ internal sealed class DashboardApps(IDashboardUser user, string userName, IPodLo
 
     public Uri? UrlOf(ResourceObject ingress) => AppAddress.UrlOf(ingress.ToDocument())?.Url;
 
-    public async Task RollBackAsync(AppKey app, int number, CancellationToken cancellationToken)
+    public IEnumerable<FailedDeployRow> FailedDeploysOf(AppKey app, IEnumerable<ResourceObject> configMaps)
     {
-        var store = new AppStore(user.Client, app.Namespace, app.Name);
+        var key = StoreOf(app).KeyOf(ConfigMap.Resource, DeployJournal.NameOf(app.Name));
+        return DeployJournal.FailuresIn(configMaps.FirstOrDefault(one => one.Key == key))
+            .Select(one => new FailedDeployRow(one.Time, one.Description, one.User, one.Reason, one.IsInterrupted))
+            .Reverse();
+    }
+
+    public IAsyncEnumerable<HistoryLine> ReadLogAsync(
+        AppKey app, HistoryQuery query, CancellationToken cancellationToken)
+    {
+        user.Require(app.LogPermission);
+        return new AppLogReader(StoreOf(app), history).ReadDescribedAsync(query, cancellationToken);
+    }
+
+    public Task RollBackAsync(AppKey app, int number, CancellationToken cancellationToken) => RunAsync(async () =>
+    {
+        await ReleaserOf(app).RollBackAsync(number, cancellationToken);
+        bool May(string verb) => user.May(new(verb, ImageTag.Resource, app.Namespace));
+        if (Images is null || !May("create") || !May("update")) return;
+        var digest = (await StoreOf(app).CurrentAsync(cancellationToken)).Version.Image.Split('@')[^1];
+        await Images.TagAsync(app.Namespace, app.Name, digest, "latest", cancellationToken);
+    });
+
+    public Task RestartAsync(AppKey app, string process, CancellationToken cancellationToken) =>
+        RunAsync(() => AppChanges.RestartAsync(ReleaserOf(app), [process], cancellationToken));
+
+    public Task SetVariableAsync(AppKey app, string name, string value, CancellationToken cancellationToken) =>
+        RunAsync(() => AppChanges.ConfigureAsync(ReleaserOf(app), [(name, value)], cancellationToken));
+
+    public Task RunScheduleAsync(AppKey app, string schedule, CancellationToken cancellationToken) =>
+        RunAsync(() => AppRun.DetachAsync(StoreOf(app), [schedule], cancellationToken));
+
+    public Task BackUpAsync(AppKey app, string engine, CancellationToken cancellationToken)
+    {
+        var known = DatabaseEngine.All.FirstOrDefault(one => one.Name == engine)
+            ?? throw ApiErrors.BadRequest($"\"{engine}\" is not a database; correct the StatefulSet's labels");
+        return RunAsync(() => DatabaseSession.BackUpSilentlyAsync(StoreOf(app), known, cancellationToken));
+    }
+
+    private static async Task RunAsync(Func<Task> command)
+    {
         try
         {
-            var silent = TerminalWriter.Null;
-            var context = new ReleaseContext(store, this, userName, silent, silent, RolloutTimeout);
-            await new AppReleaser(context).RollBackAsync(number, cancellationToken);
-            bool May(string verb) => user.May(new(verb, ImageTag.Resource, app.Namespace));
-            if (Images is null || !May("create") || !May("update")) return;
-            var digest = (await store.CurrentAsync(cancellationToken)).Version.Image.Split('@')[^1];
-            await Images.TagAsync(app.Namespace, app.Name, digest, "latest", cancellationToken);
+            await command();
+        }
+        catch (InputException invalid)
+        {
+            throw ApiErrors.BadRequest(invalid.Message);
         }
         catch (UserException failure)
         {
             throw ApiErrors.NotNow(failure.Message);
         }
     }
+
+    private AppStore StoreOf(AppKey app) => new(user.Client, app.Namespace, app.Name);
+
+    private AppReleaser ReleaserOf(AppKey app) =>
+        new(new ReleaseContext(StoreOf(app), this, userName, TerminalWriter.Null, TerminalWriter.Null, RolloutTimeout));
 
     // The report of a failed rollback quotes the last lines of a process.
     async Task<Stream> ILogSource.OpenAsync(

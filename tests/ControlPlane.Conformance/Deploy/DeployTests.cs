@@ -79,7 +79,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         http.DefaultRequestHeaders.Host = "shop.example";
 
         await using var browser = await Browser.OpenAsync(_pool.Servers["s"], _pool.Scratch);
-        await browser.DoAsync("see Problems", "press 9", "at /apps", "see http://shop.example/", "see 2 of 2",
+        await browser.DoAsync("see Problems", "press 2", "at /apps", "see http://shop.example/", "see 2 of 2",
             "inspect", "picture apps", "follow #apps .name a", "see serves two", "see ms p95", "see Variables",
             "inspect");
         foreach (var (release, page) in new[] { ("v1", "one"), ("v2", "two") })

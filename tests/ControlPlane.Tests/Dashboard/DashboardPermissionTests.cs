@@ -84,7 +84,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     [Fact]
     public void Every_route_is_static_or_covered_by_a_test_below()
     {
-        string[] covered = ["/live", "/log", "/do", "/shell", "/manifests"];
+        string[] covered = ["/live", "/log", "/home", "/do", "/shell", "/manifests"];
         var routes = ((IEndpointRouteBuilder)_app).DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => ((RouteEndpoint)endpoint).RoutePattern.RawText!)
             .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/k/{**kind}", "/login", "/logout"])
@@ -134,6 +134,8 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         await ReadPageAsync(browser, $"/apps/{other}/theirs", "has no release, or you may not");
         Assert.DoesNotContain("data-do", await ReadPageAsync(browser, $"/apps/{space}/shop", "Deploy 1"));
         Assert.Equal(HttpStatusCode.Forbidden, (await DoAsync(browser, first, "rollback")).StatusCode);
+        Assert.Equal(HttpStatusCode.Forbidden, (await DoAsync(browser, first, "app-set")).StatusCode);
+        Assert.Equal("/", await browser.GetStringAsync("/home"));
         Assert.Equal(HttpStatusCode.Forbidden, (await browser.GetAsync($"/log?at=/apps/{other}/theirs")).StatusCode);
 
         Task<ResourceObject> ReleaseAsync(string place, string app, int number, string? text = null)

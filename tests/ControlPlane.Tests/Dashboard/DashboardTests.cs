@@ -398,7 +398,7 @@ public sealed class DashboardTests
 
         public IResourceClient Client => client;
 
-        public IAppAccess Apps => new DashboardApps(this, "admin", null!);
+        public IAppAccess Apps => new DashboardApps(this, "admin", null!, null!);
 
         public INodeDrain Drain => throw new NotSupportedException();
 

@@ -1,8 +1,10 @@
-// The log panel: the lines of all pods of a workload, merged by time.
+// The log panel: the lines of all pods of a workload, merged by time. An app's log is searched on the server.
 import { parse, plain } from './ansi.js';
 import { readLines, request } from './requests.js';
 
 const LINES_MAX = 5000;
+// A stack trace follows the line that a search finds.
+const CONTEXT_MS = 2000;
 const POD_HUES = [250, 150, 330, 55, 295, 200];
 const errorWords = /\b(error|exception|fatal|panic|fail(ed|ure)?)\b/i;
 const clock = new Intl.DateTimeFormat(undefined,
@@ -10,6 +12,11 @@ const clock = new Intl.DateTimeFormat(undefined,
 const [panel, view, search, errors, times, pause, download, count] =
   ['log', 'lines', 'log-search', 'errors', 'times', 'pause', 'log-download', 'log-count'].map(id => document.getElementById(id));
 const objectName = decodeURIComponent(location.pathname.split('/').at(-1));
+const until = document.getElementById('log-until');
+const isApp = until !== null;
+const day = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric' });
+const param = name => new URLSearchParams(location.search).get(name);
+const logQuery = () => (isApp ? { at: location.pathname + location.search, grep: search.value } : { at: location.pathname });
 const podColors = new Map();
 let shown = [];
 let held = [];
@@ -59,11 +66,20 @@ function highlighted(line, wanted) {
 
 function render(line) {
   const wanted = search.value.toLowerCase();
-  line.row.hidden = (errors.checked && !errorWords.test(line.lower))
-    || !(line.lower.includes(wanted) || line.pod?.includes(wanted));
+  // A notice of missing lines applies to every search.
+  line.row.hidden = Boolean(line.pod) && ((errors.checked && !errorWords.test(line.lower))
+    || !(line.lower.includes(wanted) || line.pod.includes(wanted)));
   if (line.row.hidden || line.renderedFor === wanted) return;
   line.renderedFor = wanted;
-  const time = element('span', `${clock.format(line.time)} `, 'stamp');
+  const date = day.format(line.time) === day.format() ? '' : `${day.format(line.time)} `;
+  const time = element(isApp ? 'a' : 'span', `${date}${clock.format(line.time)} `, 'stamp');
+  if (isApp) {
+    const query = new URLSearchParams(location.search);
+    query.set('until', new Date(line.time + CONTEXT_MS).toISOString());
+    time.href = `?${query}#log`;
+    // Thousands of tab stops would trap the keyboard. The matches of a search are few.
+    if (!wanted) time.tabIndex = -1;
+  }
   time.title = new Date(line.time).toISOString();
   line.row.replaceChildren(time, ...(line.pod && line.pod !== objectName ? [nameOf(line.pod)] : []), ...highlighted(line, wanted));
 }
@@ -115,14 +131,24 @@ async function follow() {
       continue;
     }
     try {
-      const response = await request('/log', { at: location.pathname }, { signal });
+      const response = await request('/log', logQuery(), { signal });
       if (response.status === 401) return;
       if (response.status === 403) panel.hidden = true;
       if (response.ok) {
         // A new stream repeats the existing lines.
         [shown, held] = [[], []];
         view.replaceChildren();
+        if (isApp) {
+          panel.hidden = false;
+          count.textContent = 'searching';
+        }
         await readLines(response.body, show);
+        // A log that ends in the past is complete.
+        if (isApp && Date.parse(param('until')) < Date.now() && !signal.aborted) {
+          await new Promise(resolve => signal.addEventListener('abort', resolve));
+        }
+      } else {
+        count.textContent = `The server returned ${response.status}; trying again.`;
       }
     } catch {
       // The server is unreachable, or the displayed time has changed. The next iteration reconnects.
@@ -134,7 +160,7 @@ async function follow() {
 async function save() {
   download.disabled = true;
   try {
-    const response = await request('/log', { at: location.pathname, download: true });
+    const response = await request('/log', { ...logQuery(), download: true });
     if (!response.ok) throw new Error(`the server returned ${response.status}`);
     const chunks = [];
     await readLines(response.body, lines => chunks.push(lines));
@@ -156,12 +182,39 @@ function filter() {
   showCount();
 }
 
+function connectAppControls() {
+  const endAt = time => dispatchEvent(
+    new CustomEvent('setparam', { detail: { name: 'until', value: time > 0 ? new Date(time).toISOString() : null } }));
+  const showEnd = () => {
+    const end = new Date(param('until') ?? NaN);
+    document.getElementById('log-now').hidden = !param('until');
+    if (document.activeElement === until) return;
+    until.value = param('until') ? new Date(end - end.getTimezoneOffset() * 60_000).toISOString().slice(0, 19) : '';
+  };
+  let typing;
+  search.addEventListener('input', () => {
+    clearTimeout(typing);
+    typing = setTimeout(() => reading.abort(), 400);
+  });
+  until.addEventListener('change', () => endAt(Date.parse(until.value)));
+  document.getElementById('log-earlier').addEventListener('click', () => {
+    const first = shown.find(line => line.pod);
+    if (first) endAt(first.time + 1);
+  });
+  addEventListener('addresschange', () => {
+    showEnd();
+    reading.abort();
+  });
+  showEnd();
+}
+
 const isPast = () => new URLSearchParams(location.search).has('at');
 let wasPast = isPast();
 addEventListener('addresschange', () => {
   if (isPast() !== wasPast) reading.abort();
   wasPast = isPast();
 });
+if (isApp) connectAppControls();
 search.addEventListener('input', filter);
 errors.addEventListener('change', filter);
 times.addEventListener('change', () => view.classList.toggle('untimed', !times.checked));
