@@ -70,8 +70,8 @@ public sealed class ScreenshotTests(ITestOutputHelper output) : IAsyncDisposable
         await kubectl.OkWithInputAsync(Teams + string.Concat(Workloads()), "apply", "-f", "-");
         await kubectl.OkAsync("-n", "payments", "set", "env", "deployment/checkout", "LEDGER=ledger-db");
         await browser.DoAsync("open /", "see ledger-db:5432", "see has reached its limit", "see is crash-looping",
-            "picture now", "open /o/apps/deployments/payments/checkout", "see ledger-db:5432", "picture object",
-            "open /packing", "see sim-00001", "picture packing");
+            "picture now", "open /o/apps/deployments/payments/checkout", "find #lines div", "see is crash-looping",
+            "picture object", "open /packing", "see sim-00001", "picture packing");
     }
 
     // The charts have a step for each minute, so visitors come until the current one has ended.
