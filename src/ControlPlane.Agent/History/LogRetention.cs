@@ -71,12 +71,21 @@ internal sealed class LogRetention(HistoryStore store, RetentionPolicy policy, s
     }
 
     /// <summary>Deletes the logs of ended runs, also those of existing pods, while the disk is low.</summary>
-    public void Reclaim(Func<bool> isLow)
+    /// <returns>False if the disk is still low, and no further log may go.</returns>
+    public bool TryReclaim(Func<bool> isLow)
     {
-        if (!isLow()) return;
+        if (!isLow()) return true;
         var ended = Runs().Where(run => run.HasEnded && File.Exists(run.Stem + ".log")).ToDictionary(run => run.Id);
         var logs = ended.Values.Select(Describe).UnionBy(store.All(), log => log.Id);
-        tasks.ForEach(TaskName, policy.Expendable(logs).TakeWhile(_ => isLow()), log => log.Id, log =>
+        foreach (var victim in policy.Expendable(logs))
+        {
+            tasks.ForEach(TaskName, [victim], log => log.Id, Evict);
+            if (!isLow()) return true;
+        }
+
+        return false;
+
+        void Evict(StoredLog log)
         {
             if (ended.TryGetValue(log.Id, out var run))
             {
@@ -85,7 +94,7 @@ internal sealed class LogRetention(HistoryStore store, RetentionPolicy policy, s
             }
 
             store.Evict(log);
-        });
+        }
     }
 
     private static NamespaceIdentity? IdentityOf(ResourceObject? found) =>
@@ -103,7 +112,7 @@ internal sealed class LogRetention(HistoryStore store, RetentionPolicy policy, s
         tasks.ForEach(TaskName, expired, log => log.Id, store.Delete);
         tasks.ForEach(TaskName, policy.Excess(store.All()), log => log.Id, store.Evict);
         var disk = new DriveInfo(data);
-        Reclaim(() => disk.AvailableFreeSpace < disk.TotalSize * FreeFractionMin || Inodes.Of(data).AreLow);
+        TryReclaim(() => disk.AvailableFreeSpace < disk.TotalSize * FreeFractionMin || Inodes.Of(data).AreLow);
     }
 
     private async Task FollowClusterAsync(CancellationToken cancellationToken)

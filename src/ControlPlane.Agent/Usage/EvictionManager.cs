@@ -75,7 +75,7 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
     {
         if (IsEvicting) return;
         var disk = new DriveInfo(Path.GetFullPath(data));
-        logs.Reclaim(() => disk.AvailableFreeSpace < freeMinBytes.Disk || Inodes.Of(data).AreLow);
+        if (logs.TryReclaim(() => disk.AvailableFreeSpace < freeMinBytes.Disk || Inodes.Of(data).AreLow)) return;
         if (disk.AvailableFreeSpace < freeMinBytes.Disk)
         {
             Evict("ephemeral-storage", StopCause.DiskShort, uid => new PodDirectory(data, uid).UsedBytes());

@@ -27,12 +27,16 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
         await _kubectl.OkAsync(
             "run", "bystander", "--image=tools", "--", "sh", "-c", "head -c 50M /dev/zero >/f; sleep 999");
 
-        await RunJobAsync(
-            "loud", "flood", "head -c 20M /dev/zero >/scratch/f; seq -f %0999g 50000; sleep 1", count: 24);
+        for (var round = 0; round < 6; round++)
+        {
+            await RunJobAsync(
+                "loud", $"flood-{round}", "head -c 30M /dev/zero >/scratch/f; seq -f %0999g 60000; sleep 1", count: 2);
+            output.WriteLine(await _pool.OnAsync("machine-1", "df -m . | tail -1"));
+        }
 
         Assert.Equal("", await _pool.OnAsync("machine-1", "find pods -path '*/volumes/scratch/f'"));
         Assert.Contains("| evidence", await RunAsync("logs job/quiet --all"));
-        Assert.Contains("deleted old logs to free space", await RunAsync("logs job/flood -n loud --grep exited"));
+        Assert.Contains("deleted old logs to free space", await RunAsync("logs job/flood-0 -n loud --grep exited"));
         Assert.Equal("Running", await _kubectl.OkAsync("get", "pod/bystander", "-o=jsonpath={.status.phase}"));
         Assert.DoesNotContain("evicting", _pool.Output);
         Assert.DoesNotContain("disk-pressure", await _kubectl.OkAsync("get", "nodes", "-o=jsonpath={..taints}"));
@@ -139,9 +143,7 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
                     volumeMounts: [{name: scratch, mountPath: /scratch}]
             """, TestContext.Current.CancellationToken);
         await _kubectl.OkAsync("create", "-f", _pool.Scratch["job.yaml"]);
-        await Eventually.BecomesAsync(
-            () => _kubectl.OkAsync("get", "job", name, "-n", team, "-o=jsonpath={.status.succeeded}"),
-            succeeded => succeeded == $"{count}", Timeout);
+        await _kubectl.OkAsync("wait", "--for=condition=Complete", $"job/{name}", "-n", team, "--timeout=55s");
     }
 
     private async Task<string> RunAsync(string command)

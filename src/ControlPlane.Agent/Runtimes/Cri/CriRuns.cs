@@ -128,8 +128,10 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogRotator logs
             // Report the exit even if the disk is full, since that frees space.
             _runs.TryRemove(stem, out _);
             run.Meter?.Dispose();
-            run.Report(end);
+
+            // First, because the log history links the files that exist at the exit.
             logs.Remove(stem);
+            run.Report(end);
         }
     }
 

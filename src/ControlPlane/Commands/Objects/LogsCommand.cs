@@ -108,7 +108,14 @@ internal static class LogsCommand
         search = search with { Namespace = cluster.Namespace, Owner = $"{resource.Kind.Kind}/{key.Name}" };
         var client = new LogHistoryClient(cluster.Connection);
         var printer = new HistoryPrinter(terminal, ReadAsync, query.Timestamps) { OnEmpty = RequireKnownAsync };
-        await printer.PrintAsync(search, query.Follow, cancellationToken);
+        try
+        {
+            await printer.PrintAsync(search, query.Follow, cancellationToken);
+        }
+        catch (ApiException old) when (old.Message.Contains("404 page not found", StringComparison.Ordinal))
+        {
+            throw new UserException("the server has no log history; upgrade it, or omit --all, --until and --grep");
+        }
 
         IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop) =>
             wanted.Tail is null ? client.ReadAsync(wanted, stop) : client.ReadAsync(wanted, stop).Reverse();
