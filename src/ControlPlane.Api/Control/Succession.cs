@@ -6,6 +6,11 @@ using ControlPlane.Api.Schemas;
 namespace ControlPlane.Api.Control;
 
 /// <summary>An owner's children of one kind that a plan both creates and prunes, as when a child is renamed.</summary>
+/// <remarks>
+/// A plug-in renames its Service from <c>web</c> to <c>site</c>, and both have the node port 30080. Plans create before
+/// they prune, so <c>site</c> would be rejected forever. Its create step therefore carries Old = [web] and
+/// New = [site], from which the executor determines that <c>web</c> may be deleted first.
+/// </remarks>
 /// <param name="Old">The children to prune, which may go first if they hold what a new one needs.</param>
 /// <param name="New">The documents to create.</param>
 internal sealed record Succession(IReadOnlyList<ResourceObject> Old, IReadOnlyList<JsonObject> New)
@@ -18,13 +23,15 @@ internal sealed record Succession(IReadOnlyList<ResourceObject> Old, IReadOnlyLi
         var successions = new Dictionary<ResourceDescriptor, Succession>();
         foreach (var creates in writes.OfType<PlanStep.Create>().GroupBy(create => create.Resource))
         {
-            var old = pruned.OfType<PlanStep.Delete>().Where(delete => delete.Key.Resource == creates.Key)
-                .Select(delete => known.Find(delete.Key)).OfType<ResourceObject>().ToList();
-            if (old.Count == 0 || !IsDisposable(creates.Key)) continue;
+            var kind = creates.Key;
+            var deletions = pruned.OfType<PlanStep.Delete>().Where(delete => delete.Key.Resource == kind);
+            var old = deletions.Select(delete => known.Find(delete.Key)).OfType<ResourceObject>().ToList();
+            if (old.Count == 0 || !IsDisposable(kind)) continue;
+
             // A terminating child may be about to free what is needed.
-            var isFreeing = known.ControlledBy(owner.Reference).Any(
-                item => item.Resource == creates.Key && item.ToDocument().Metadata().Has("deletionTimestamp"));
-            if (!isFreeing) successions[creates.Key] = new(old, [.. creates.Select(create => create.Document)]);
+            var siblings = known.ControlledBy(owner.Reference).Where(child => child.Resource == kind);
+            if (siblings.Any(IsTerminating)) continue;
+            successions[kind] = new Succession(old, [.. creates.Select(create => create.Document)]);
         }
 
         return writes.Select(step => step is PlanStep.Create create
@@ -32,9 +39,14 @@ internal sealed record Succession(IReadOnlyList<ResourceObject> Old, IReadOnlyLi
             : step);
     }
 
-    // The other kinds hold data, or may: nothing is known about a custom kind.
-    private static bool IsDisposable(ResourceDescriptor resource) =>
-        resource.Custom is null && resource.Group != "controlplane.dev"
-        && SchemaCatalog.BuiltIn.NameOf(resource.Kind) is not null
-        && resource.Kind.Kind is not ("PersistentVolumeClaim" or "ResourceClaim" or "Secret" or "StatefulSet");
+    private static bool IsTerminating(ResourceObject child) => child.ToDocument().Metadata().Has("deletionTimestamp");
+
+    // Nothing is known about a custom kind, so it may hold data.
+    private static bool IsDisposable(ResourceDescriptor resource)
+    {
+        var isOfKubernetes = resource.Custom is null && resource.Group != "controlplane.dev"
+            && SchemaCatalog.BuiltIn.NameOf(resource.Kind) is not null;
+        var holdsData = resource.Kind.Kind is "PersistentVolumeClaim" or "ResourceClaim" or "Secret" or "StatefulSet";
+        return isOfKubernetes && !holdsData;
+    }
 }

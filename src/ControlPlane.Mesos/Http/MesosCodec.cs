@@ -46,14 +46,14 @@ internal static class MesosCodec
     {
         if (string.IsNullOrWhiteSpace(accept)) return Json;
         var ranges = MediaTypeHeaderValue.TryParseList([accept], out var parsed) ? parsed : [];
-        var best = ((string[])[Json, Protobuf]).MaxBy(RankOf)!;
-        return RankOf(best).Quality > 0 ? best : throw ApiErrors.NotAcceptable($"set Accept to {Json} or {Protobuf}");
+        var json = RankOf(Json, ranges);
+        var protobuf = RankOf(Protobuf, ranges);
+        if (json.Quality == 0 && protobuf.Quality == 0)
+        {
+            throw ApiErrors.NotAcceptable($"set Accept to {Json} or {Protobuf}");
+        }
 
-        // The most specific range that matches sets a type's quality (RFC 9110, 12.5.1).
-        (double Quality, int Specificity) RankOf(string type) => ((string[])["*/*", "application/*", type]).Index()
-            .SelectMany(pattern => ranges
-                .Where(range => range.MediaType.Equals(pattern.Item, StringComparison.OrdinalIgnoreCase))
-                .Select(range => (range.Quality ?? 1, pattern.Index))).LastOrDefault();
+        return protobuf.CompareTo(json) > 0 ? Protobuf : Json;
     }
 
     /// <summary>Returns an event as a RecordIO record.</summary>
@@ -63,5 +63,20 @@ internal static class MesosCodec
         var body = mediaType == Protobuf ? message.ToByteArray()
             : JsonBytes.Of(JsonElement.Parse(Formatter.Format(message)));
         return [.. Encoding.ASCII.GetBytes($"{body.Length}\n"), .. body];
+    }
+
+    // The most specific range that matches sets a type's quality (RFC 9110, 12.5.1). With
+    // `*/*, application/json;q=0.5`, JSON has the quality 0.5, and protobuf has 1.
+    private static (double Quality, int Specificity) RankOf(string type, IList<MediaTypeHeaderValue> ranges)
+    {
+        string[] patterns = ["*/*", "application/*", type];
+        for (var specificity = patterns.Length - 1; specificity >= 0; specificity--)
+        {
+            var pattern = patterns[specificity];
+            var range = ranges.LastOrDefault(one => one.MediaType.Equals(pattern, StringComparison.OrdinalIgnoreCase));
+            if (range is not null) return (range.Quality ?? 1, specificity);
+        }
+
+        return (0, 0);
     }
 }

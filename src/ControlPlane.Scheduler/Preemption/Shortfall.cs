@@ -6,6 +6,12 @@ using ControlPlane.Scheduler.Queues;
 namespace ControlPlane.Scheduler.Preemption;
 
 /// <summary>What a pod lacks on one node and under its queue's limits, as victims are counted.</summary>
+/// <remarks>
+/// For each node, call <see cref="Enter"/>, then <see cref="Count"/> victims until <see cref="IsAny"/> is false, and
+/// then <see cref="Leave"/>. For example, a pod requests 4 CPUs, the node has 1 free, and the queue is 2 below its
+/// limit. The pod lacks 3 on the node and 2 under the limit. Another queue's victim of 3 CPUs on that node closes only
+/// the first gap. The second needs a victim under the same limit, on any node.
+/// </remarks>
 internal sealed class Shortfall
 {
     private readonly NodeTable _table;
