@@ -58,10 +58,15 @@ internal static class DoctorCommand
             if (cluster is null)
             {
                 LinuxCommands.Require("doctor --host", terminal);
+                var state = SetupState.Find();
+
+                // Once the host is set up, its own server has these ports, or it has no server.
+                var isNew = state is null or { Server: null, Agent: null };
+                int[] defaults = isNew ? [SetupState.ApiPort, SetupState.PeerPort] : [];
                 return Report("this host", HostChecks.All, [.. HostChecks.Run(
                     directory ?? (Environment.IsPrivilegedProcess ? "/var/lib" : "."),
-                    wanted.Length > 0 ? wanted.Select(port => (int)port) : [6443, 7000]),
-                    .. HostChecks.OfAddresses(SetupState.Find())]);
+                    wanted.Length > 0 ? wanted.Select(port => (int)port) : defaults),
+                    .. HostChecks.OfAddresses(state)]);
             }
 
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",

@@ -9,6 +9,7 @@ public sealed class SetupRestoreTests(ITestOutputHelper output) : RentedHosts(ou
         await Hosts.StartAsync(2);
         var backups = Directory.CreateDirectory(Hosts.Scratch["backups"]).FullName;
         await Hosts.OkAsync(1, "controlplane setup");
+        Assert.DoesNotContain("TCP port", await Hosts.OkAsync(1, "controlplane doctor --host"));
         await ApplyAsync("{apiVersion: v1, kind: Secret, metadata: {name: earlier}}");
         await AdminAsync($"controlplane backup setup {backups} --recipient $(controlplane backup keygen backup.key)");
         var restore = $"controlplane setup --restore {Directory.GetFiles(backups, "*.age")[0]} --identity";
