@@ -32,7 +32,7 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
     /// <summary>Returns those of the paths that exist.</summary>
     public List<string> Existing(params string[] candidates) => [.. candidates.Where(Has)];
 
-    /// <summary>Returns the start of a text file, or an empty string if there is none.</summary>
+    /// <summary>Returns the start of a text file with LF line endings, or an empty string if there is none.</summary>
     public string Read(string path)
     {
         var file = new FileInfo(Path.Combine(directory, path));
@@ -43,7 +43,7 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
         if (!file.Exists || file.Length == 0) return "";
         using var reader = file.OpenText();
         var buffer = new char[Math.Min(file.Length, ReadMaxChars)];
-        return new(buffer, 0, reader.ReadBlock(buffer));
+        return new string(buffer, 0, reader.ReadBlock(buffer)).ReplaceLineEndings("\n");
     }
 
     /// <summary>Returns the first group of a pattern's first match in a file, or null. <c>^</c> matches at each line.

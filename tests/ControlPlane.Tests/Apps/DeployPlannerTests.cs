@@ -32,6 +32,7 @@ public sealed class DeployPlannerTests : IDisposable
         "node:lts", "@yarnpkg/cli-dist@4.1.0", "node")]
     [InlineData("""package.json={"engines": {"node": "20.x"}}|server.js|.nvmrc=node""", "node:20", "npm", "node")]
     [InlineData($"{Express}|.nvmrc=20 # comment", "node:20", "npm install", "npm start")]
+    [InlineData($"{Express}|.nvmrc=# comment\r20\r", "node:20", "npm install", "npm start")]
     [InlineData("""global.json={"sdk": {"version": "6.0.100", "rollForward": "latestMajor"}}|A.csproj=""" + WebSdk,
         "mcr.microsoft.com/dotnet/sdk:8.0", "publish", "A.dll")]
     [InlineData("go.mod|cmd/api/a.go=package main|cmd/tool/a.go=package main", "golang:1", "go build", "bin/api")]
