@@ -45,7 +45,9 @@ public sealed class SharedClusterTests : IAsyncDisposable
         for (var host = 1; host <= 4; host++) await _hosts.AddPublicLinkAsync(host, keepsPrivateLink: host < 4);
         using var hub = new FakeRegistry();
         hub.Add("library/busybox", BusyBoxImage.Build());
-        var (postgres, _) = DatabaseImages.AddTo(hub);
+
+        // These pods reach no apt mirror, so the image has Patroni. `.ci/long` also adds it to one that has not.
+        hub.Add("library/postgres:17", PatroniImage.Build());
         var (registry, mirror) = await hub.ServeAsync();
         await using var serving = registry;
         await SetUpAsync(mirror);
@@ -58,7 +60,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
         await RunAsync($"echo {inbox.Url} > webhook-url.txt\n{_blocks.Dequeue()}");
         Assert.Contains("[production]", inbox.Text);
 
-        await DeployAsync(mirror, postgres);
+        await DeployAsync(mirror);
         await Eventually.UntilAsync(
             () => Directory.GetFiles(backups, "*.age", SearchOption.AllDirectories).Any(
                 file => file.Contains("postgres")),
@@ -109,7 +111,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
         }
     }
 
-    private async Task DeployAsync(string mirror, int postgres)
+    private async Task DeployAsync(string mirror)
     {
         var proxy = new IPEndPoint(IPAddress.Loopback, await _relays.ExposeAsync(2, 80));
         await using var ca = await Pebble.StartAsync(_hosts.Scratch, proxy);
@@ -117,16 +119,17 @@ public sealed class SharedClusterTests : IAsyncDisposable
         var trust = $"{ca.DirectoryUrl} \"controlplane.dev/acme-ca=$(cat '{_hosts.Scratch["pebble.crt"]}')\"";
         await RunAsync(Regex.Replace(_blocks.Dequeue(), @"https://\S+", _ => trust));
 
-        var commands = _blocks.Dequeue().Replace("version: 17", $"version: {postgres}");
+        var commands = _blocks.Dequeue();
         var printed = await RunAsync($"""
             export {RegistriesOf(mirror)}
             mkdir shop; echo 'web: echo $DATABASE_URL > index.html; exec busybox httpd -f -p $PORT' > shop/Procfile
             {commands.Replace("databases:", "from: busybox\ndatabases:")}
             """);
-        Assert.Contains($"PostgreSQL {postgres}", printed);
+        Assert.Contains("PostgreSQL 17", printed);
         Assert.Contains("must resolve to 198.51.100.", printed);
         var pods = await RunAsync("kubectl get pods -o wide");
         Assert.Equal(3, Regex.Matches(pods, @"shop-web.*(host-\d)").DistinctBy(pod => pod.Groups[1].Value).Count());
+        Assert.Equal(3, Regex.Count(pods, @"shop-postgres\S+ +1/1 +Running"));
 
         var secure = new IPEndPoint(IPAddress.Loopback, await _relays.ExposeAsync(3, 443));
         await Eventually.BecomesAsync(() => ca.SerialAsync(secure, Name), serial => serial is not null, Timeout);
