@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Networking;
