@@ -15,7 +15,6 @@ using ControlPlane.Apps.Sources;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Images;
-using ControlPlane.Images.Registries;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Deploying;
@@ -37,7 +36,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var timeout = request.Timeout;
         using var cluster = connect();
         var store = new AppStore(cluster.Client, cluster.Namespace, name);
-        var session = new AppSession(cluster, store, terminal, timeout);
+        var session = new AppSession(cluster, store, terminal, timeout) { Registries = request.Registries };
         var last = (await store.ReleasesAsync(stop)).LastOrDefault();
         await PushGuard.CheckAsync(request.Push, last, definition.Settings, stop);
         var current = last?.Version;
@@ -67,7 +66,8 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             IsAdopted = planner.IsAdopted,
         }.WithHosts(request.Hosts);
 
-        using var publisher = await ImagePush.NewPublisherAsync(cluster, Mirrors(), terminal, stop);
+        var mirrors = ImagePush.ParseMirrors(request.Registries);
+        using var publisher = await ImagePush.NewPublisherAsync(cluster, mirrors, terminal, stop);
         using var builder = new AppImageBuilder(request, session, publisher, target, givenPort is null && port != 0);
         (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, current, stop);
 
@@ -184,19 +184,6 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
             return DefaultPort;
-        }
-    }
-
-    private RegistryAddresses Mirrors()
-    {
-        try
-        {
-            return RegistryAddresses.Parse(
-                request.Registries ?? Environment.GetEnvironmentVariable("CONTROLPLANE_REGISTRIES") ?? "");
-        }
-        catch (FormatException wrong)
-        {
-            throw new InputException($"--registries: {wrong.Message}");
         }
     }
 

@@ -62,6 +62,7 @@ internal static class DatabaseProblems
             command, cause?.Since ?? now)
         {
             Delay = Delay,
+            IsStartUnknown = cause is null,
         };
     }
 

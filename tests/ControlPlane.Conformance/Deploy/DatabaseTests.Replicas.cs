@@ -124,7 +124,15 @@ public sealed partial class DatabaseTests
         Assert.DoesNotContain("suspended", await RunAsync("controlplane app status || true"));
         await RunAsync("controlplane app db restart postgres");
         await EveryMemberHasAsync("1,2,3");
+    }
 
+    [SlowFact(budgetSeconds: 600)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "replicas")]
+    public async Task Replicas_follow_a_promotion_and_leave_nothing_when_destroyed()
+    {
+        await StartReplicasAsync(machineCount: 3);
+        await DeployAsOwnerAsync(Three);
         await RunAsync("controlplane app db destroy postgres --confirm shop");
         await NoMembersAsync("staging");
         await RunAsync("controlplane app promote -n staging --to production", isAdmin: true);
@@ -183,8 +191,8 @@ public sealed partial class DatabaseTests
     private Task<string> DeployAsOwnerAsync(string databases, int exitCode = 0)
     {
         WriteApp(databases);
-        return RunAsync($"CONTROLPLANE_REGISTRIES=docker.io=http://{_pool.RegistryAddress} "
-            + "controlplane deploy --kubeconfig ../owner.kubeconfig", exitCode);
+        return RunAsync($"controlplane deploy --registries docker.io=http://{_pool.RegistryAddress} "
+            + "--kubeconfig ../owner.kubeconfig", exitCode);
     }
 
     private Task<string> AllMembersAsync() => PrintsAsync($"sleep 1; {Members} | grep -c '1/1 *Running'", "^3");
