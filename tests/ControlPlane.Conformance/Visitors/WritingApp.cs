@@ -92,9 +92,16 @@ public sealed class WritingApp : IAsyncDisposable
 
     private async Task<HashSet<long>> ReadCopyAsync(JsonObject member)
     {
-        var rows = await Cluster.Kubectl.OkAsync("exec", member.Text("metadata", "name"), "-c", "postgres", "--",
-            "/usr/lib/postgresql/17/bin/psql", "-d", "app", "-Atc", "SELECT id FROM orders");
-        return [.. rows.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(row => long.Parse(row))];
+        string[] query =
+        [
+            "exec", member.Text("metadata", "name"), "-c", "postgres", "--",
+            "/usr/lib/postgresql/17/bin/psql", "-d", "app", "-Atc", "SELECT id FROM orders",
+        ];
+
+        // A pod stays ready through a lost quorum or a short fault, after which its agent must first reconnect.
+        var rows = await Eventually.BecomesAsync(
+            () => Cluster.Kubectl.RunAsync(query), run => run.ExitCode == 0, Timeout);
+        return [.. rows.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(row => long.Parse(row))];
     }
 
     private async Task StartAsync()
