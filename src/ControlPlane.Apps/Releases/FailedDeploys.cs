@@ -1,4 +1,7 @@
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Client;
 
@@ -19,6 +22,18 @@ internal sealed class FailedDeploys(AppStore store, string id, string descriptio
     {
         var key = store.KeyOf(ConfigMap.Resource, DeployJournal.NameOf(store.Name));
         return DeployJournal.FailuresIn(await store.Client.FindAsync(key, stop));
+    }
+
+    /// <summary>Deletes the journal with the fewest failures among those of the namespace's apps.</summary>
+    /// <returns>The deleted ConfigMap, or null if there is none.</returns>
+    public static async Task<ResourceObject?> EvictJournalAsync(AppStore store, CancellationToken stop)
+    {
+        var labeled = await store.Client.ListAsync(ConfigMap.Resource, new(store.Namespace, AppLabels.App), stop);
+        var journal = labeled.Items
+            .Where(one => one.Name == DeployJournal.NameOf(one.ToDocument().Text("metadata", "labels", AppLabels.App)))
+            .MinBy(one => DeployJournal.FailuresIn(one).Count);
+        if (journal is not null) await store.DeleteAsync(journal.Key, stop);
+        return journal;
     }
 
     /// <summary>Writes ahead the record that applies if this client is killed.</summary>

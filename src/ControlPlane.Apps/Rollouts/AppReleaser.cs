@@ -13,6 +13,7 @@ using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Rollouts;
@@ -68,7 +69,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             if (changesConfig) await SaveConfigAsync(request.Config, stop, isDryRun: true);
             changes = [.. baseline.ChangesTo(version, request.Config)];
             release = new(number, version, request.Description, context.User);
-            await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop, isDryRun: true);
+            await CreateAsync(release, isDryRun: true, stop);
             rollout = new(context, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
             await rollout.RunAsync(request.Migrates, stop);
             deleted = await rollout.PrepareCommitAsync(changesConfig, stop);
@@ -216,7 +217,7 @@ internal sealed class AppReleaser(ReleaseContext context)
     {
         try
         {
-            return AppRelease.Of(await Store.CreateAsync(ConfigMap.Resource, release.ToConfigMap(Store), stop));
+            return await CreateAsync(release, isDryRun: false, stop);
         }
         catch (ApiException unknown) when (unknown.Status.Code >= 500)
         {
@@ -224,6 +225,27 @@ internal sealed class AppReleaser(ReleaseContext context)
             var stored = await Store.Client.FindAsync(Store.KeyOf(ConfigMap.Resource, release.ObjectName), stop);
             if (stored is null) throw;
             return AppRelease.Of(stored);
+        }
+    }
+
+    // A journal of failed deploys may have taken the last ConfigMap that a quota allows. The release has priority.
+    private async Task<AppRelease> CreateAsync(AppRelease release, bool isDryRun, CancellationToken stop)
+    {
+        var document = release.ToConfigMap(Store);
+        try
+        {
+            return AppRelease.Of(await Store.CreateAsync(ConfigMap.Resource, document, stop, isDryRun));
+        }
+        catch (ApiException rejected) when (ExceededQuota.Parse(rejected.Status) is not null)
+        {
+            if (await FailedDeploys.EvictJournalAsync(Store, stop) is not { } journal) throw;
+            if (DeployJournal.FailuresIn(journal).Count > 0)
+            {
+                context.Error.WriteLine($"warning: deleted the failed deploys in configmap/{journal.Name}, because "
+                    + "the namespace's quota of ConfigMaps is full; raise the quota, or run `controlplane app prune`");
+            }
+
+            return AppRelease.Of(await Store.CreateAsync(ConfigMap.Resource, document, stop, isDryRun));
         }
     }
 

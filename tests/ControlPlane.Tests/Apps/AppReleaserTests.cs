@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Following;
@@ -138,6 +139,25 @@ public sealed class AppReleaserTests
         await app.ReleaseAsync("three", "new");
         var failed = Assert.Single(await FailedDeploys.ListAsync(app.Releaser.Store, Stop));
         Assert.Matches("by dana failed: .*two.test belongs to another namespace", failed.Summary);
+    }
+
+    [Fact]
+    public async Task No_journal_of_failed_deploys_takes_the_quota_that_a_release_needs()
+    {
+        var app = new App();
+        app.Api.Create(ResourceQuota.Resource, JsonNode.Parse("""
+            {"metadata": {"name": "q", "namespace": "ns"}, "spec": {"hard": {"configmaps": "2"}}}
+            """)!.AsObject());
+        var blog = new AppStore(app.Api, "ns", "blog");
+        await new FailedDeploys(blog, "1", "Deploy", "sam").RecordAsync(new UserException("broken"));
+
+        await app.ReleaseAsync("one", "old");
+        Assert.Single(await FailedDeploys.ListAsync(blog, Stop));
+        await app.ReleaseAsync("two", "new");
+        Assert.Equal(Second, await app.StateAsync());
+
+        var error = await Assert.ThrowsAsync<UserException>(() => app.ReleaseAsync("three", "new"));
+        Assert.Contains("exceeded quota", error.Message);
     }
 
     [Fact]
