@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
@@ -22,7 +23,7 @@ internal static class AppProblems
 
     private static readonly TimeSpan LogLead = TimeSpan.FromMinutes(1);
 
-    /// <summary>Returns the unreplicated databases without a ready pod, and then the recent crashes.</summary>
+    /// <summary>Returns the unreplicated databases without a ready pod, then lost pods, and then crashes.</summary>
     public static IEnumerable<ClusterProblem> OfWorkloads(ClusterSnapshot cluster)
     {
         var workloads = cluster.Workloads
@@ -30,7 +31,8 @@ internal static class AppProblems
         var down = workloads.Where(one => EngineOf(one.Item) is not null && one.Progress.Done == 0)
             .Where(one => DatabaseMembers.MemberOf(one.Item.Metadata) is null)
             .Select(one => OfDatabase(one, cluster.Now));
-        return down.Concat(workloads.Select(one => OfCrash(one, cluster.Now)).OfType<ClusterProblem>());
+        var lost = workloads.Where(_ => cluster.Nodes.IsEmpty).Select(OfLostPod).OfType<ClusterProblem>();
+        return down.Concat(lost).Concat(workloads.Select(one => OfCrash(one, cluster.Now)).OfType<ClusterProblem>());
     }
 
     public static IEnumerable<ClusterProblem> OfTraffic(ClusterSnapshot cluster, ServiceProblems services)
@@ -98,6 +100,24 @@ internal static class AppProblems
             Delay = DatabaseDelay,
             IsStartUnknown = true,
         };
+    }
+
+    // For a team, which may not list nodes. The control plane marks a lost node's pods unready, not their containers.
+    private static ClusterProblem? OfLostPod(WorkItem workload)
+    {
+        if (workload.Item.View is not Deployment deployment) return null;
+        if (deployment.Status.ReadyReplicas >= deployment.Replicas) return null;
+        var pod = workload.PodItems.Where(item => item.IsUnready).Select(item => item.Pod!).FirstOrDefault(one =>
+            one.IsAlive && one.Status.ContainerStatuses.Length > 0
+            && one.Status.ContainerStatuses.All(status => status.Ready));
+        if (pod?.Status.Conditions.Find("Ready") is not { Reason: null or "" } ready) return null;
+
+        var key = workload.Item.Key;
+        var rank = deployment.Status.ReadyReplicas == 0 ? ProblemRank.ServiceDown : ProblemRank.ServicePartlyDown;
+        var reason = $"Its pod is on node {pod.Spec.NodeName}, which is not ready.";
+        var command = $"kubectl -n {key.Namespace} describe pod {pod.Metadata.Name}";
+        var since = ready.LastTransitionTime ?? pod.Metadata.CreationTimestamp;
+        return new(key, rank, "is on a lost node", reason, null, command, since) { IsCausedByNode = true };
     }
 
     // A run that was lost with its host has another reason, and is no fault of the app.

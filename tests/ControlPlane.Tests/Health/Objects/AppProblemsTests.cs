@@ -53,6 +53,20 @@ public sealed class AppProblemsTests
         Assert.Equal(state, HealthFor("ns").State);
     }
 
+    [Theory]
+    [InlineData(0, "true", "down")]
+    [InlineData(1, "true", "degraded")]
+    [InlineData(2, "true", "healthy")]
+    [InlineData(1, "false", "healthy")]
+    public void A_team_that_sees_no_nodes_learns_of_a_lost_one(int ready, string containerReady, string state)
+    {
+        var counts = $"spec: {{replicas: 2}}, status: {{readyReplicas: {ready}, updatedReplicas: 2}}";
+        var web = _items.Add("Deployment", "ns/shop-web", counts, OfShop);
+        _items.Add("Pod", "ns/shop-web-a", "status: {phase: Running, conditions: [{type: Ready, status: 'False'}], "
+            + $"containerStatuses: [{{ready: {containerReady}}}]}}", GivenItems.OwnedBy(web));
+        Assert.Equal(state, HealthFor("ns").State);
+    }
+
     private AppHealth HealthFor(string team) =>
         AppHealth.Of(new ClusterSnapshot(_items, Now).Filter(permission => permission.Namespace == team), "ns", "shop");
 }
