@@ -5,15 +5,15 @@ using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
 
-/// <summary>Finds the replicated databases that lack a standby or a primary.</summary>
+/// <summary>Finds the replicated databases that lack a standby or a primary, or cannot fail over.</summary>
 internal static class DatabaseProblems
 {
-    private const string NoStandby = "lacks a standby", NoWrites = "accepts no writes";
+    private const string NoStandby = "lacks a standby", NoWrites = "accepts no writes", NoFailover = "cannot fail over";
 
     // A rolling restart or a failover takes less.
     private static readonly TimeSpan Delay = TimeSpan.FromMinutes(2);
 
-    public static bool Includes(ClusterProblem problem) => problem.What is NoStandby or NoWrites;
+    public static bool Includes(ClusterProblem problem) => problem.What is NoStandby or NoWrites or NoFailover;
 
     /// <summary>Returns null unless the StatefulSet or pod is a member.</summary>
     public static string? RebuildCommandOf(ObjectMeta part) => DatabaseMembers.MemberOf(part) is { } member
@@ -46,25 +46,35 @@ internal static class DatabaseProblems
         var ready = members.SelectMany(one => one.Pods).Where(pod => pod is { IsReady: true, IsAlive: true }).ToList();
         var missing = DatabaseMembers.All.Except(ready.Select(pod => DatabaseMembers.MemberOf(pod.Metadata))).ToList();
         var hasPrimary = DatabaseMembers.PrimaryOf(ready) is not null;
-        if (hasPrimary && missing.Count == 0) return null;
+        var isPaused = members.SelectMany(one => one.Pods).Any(pod => IsPaused(pod.Metadata));
+        var isComplete = hasPrimary && missing.Count == 0;
+        if (isComplete && !isPaused) return null;
 
-        var acceptsWrites = hasPrimary && missing.Count == 1;
+        var acceptsWrites = hasPrimary && missing.Count <= 1;
         var sentences = missing.ConvertAll(member => $"Member {member} is not ready.");
         if (!hasPrimary) sentences.Add("There is no primary.");
-        else sentences.Add(acceptsWrites ? "The next fault stops writes." : "Writes wait for a standby.");
+        else if (!acceptsWrites) sentences.Add("Writes wait for a standby.");
+        else if (!isComplete) sentences.Add("The next fault stops writes.");
+        if (isPaused) sentences.Add("Failovers are suspended by a restore that is running or was interrupted.");
         var cause = members.Where(one => missing.Contains(DatabaseMembers.MemberOf(one.Item.Metadata)))
             .SelectMany(one => causes[one.Item.Key]).FirstOrDefault();
         if (cause is not null) sentences.Add(cause.Reason);
         var first = members[0].Item;
         var rank = acceptsWrites ? ProblemRank.ServicePartlyDown : ProblemRank.ServiceDown;
-        var command = $"controlplane app status -n {first.Key.Namespace} -a {AppOf(first.Metadata)}";
-        return new(first.Key, rank, acceptsWrites ? NoStandby : NoWrites, string.Join(' ', sentences), cause?.Output,
+        var what = acceptsWrites ? NoStandby : NoWrites;
+        var verb = isPaused ? "db restart postgres" : "status";
+        var command = $"controlplane app {verb} -n {first.Key.Namespace} -a {AppOf(first.Metadata)}";
+        return new(first.Key, rank, isComplete ? NoFailover : what, string.Join(' ', sentences), cause?.Output,
             command, cause?.Since ?? now)
         {
             Delay = Delay,
             IsStartUnknown = cause is null,
         };
     }
+
+    // Patroni writes its state into this annotation, as JSON without spaces.
+    private static bool IsPaused(ObjectMeta pod) =>
+        pod.Annotations?.GetValueOrDefault("status")?.Contains("\"pause\":true", StringComparison.Ordinal) == true;
 
     private static string? AppOf(ObjectMeta part) => part.Labels?.GetValueOrDefault(AppLabels.App);
 }
