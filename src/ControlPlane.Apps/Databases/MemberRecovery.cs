@@ -25,6 +25,13 @@ internal sealed class MemberRecovery(MemberGroup group)
     /// <param name="confirm">Called before anything changes.</param>
     public async Task RebuildAsync(string member, Func<Task> confirm)
     {
+        // The next command would take a new volume for the restored one, and copy it over the primary's data.
+        if (member == First && await group.State.FindRestoreAsync() is not null)
+        {
+            throw new UserException("nothing was deleted: postgres has an unfinished restore; first run "
+                + "`controlplane app db restart postgres`");
+        }
+
         await RequireOtherPrimaryAsync(member);
         var previous = group.Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(_objects.Claim));
         if (member == First && await group.Store.Client.FindAsync(previous, _stop) is not null)
