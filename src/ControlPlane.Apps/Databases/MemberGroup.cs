@@ -114,8 +114,8 @@ internal sealed record MemberGroup(
         await WaitForPrimaryAsync();
     }
 
-    /// <summary>Creates the missing members, and waits until they stream.</summary>
-    public async Task AddStandbysAsync()
+    /// <summary>Creates the missing members, and by default waits until they stream.</summary>
+    public async Task AddStandbysAsync(bool waitsForCopies = true)
     {
         await SelectAsync(DatabaseMembers.Primary);
         await State.SetSeedAsync(null);
@@ -130,6 +130,7 @@ internal sealed record MemberGroup(
             added.Add(member);
         }
 
+        if (!waitsForCopies) return;
         foreach (var member in added) await WaitForCopyAsync(member);
     }
 

@@ -75,12 +75,17 @@ internal sealed class MemberRecovery(MemberGroup group)
         await group.KeepLockDuringAsync(replacing);
         await SettleRestoreAsync(hasAllRows);
         await replacing;
-        await ResumeAsync(set => set!);
+
+        // Without a primary, the standbys have kept their claims, whose volumes may be lost.
+        await ResumeAsync(set => set!, waitsForCopies: hasAllRows);
+        if (hasAllRows) return;
+        group.Context.Error.WriteLine("warning: writes wait until member b or c has copied the data; see `controlplane "
+            + $"app status`. For each whose node or disk is lost, run: {_objects.RebuildCommandOf("MEMBER")}");
     }
 
     /// <summary>Starts the first member of a new history, if one is due, and then any missing standby.</summary>
     /// <param name="change">Applied to a first member that starts a history.</param>
-    public async Task ResumeAsync(Func<JsonObject?, JsonObject> change)
+    public async Task ResumeAsync(Func<JsonObject?, JsonObject> change, bool waitsForCopies = true)
     {
         await SettleRestoreAsync();
         if (await group.State.FindSeedAsync() is { } history)
@@ -90,7 +95,7 @@ internal sealed class MemberRecovery(MemberGroup group)
             await group.WaitForPrimaryAsync();
         }
 
-        await group.AddStandbysAsync();
+        await group.AddStandbysAsync(waitsForCopies);
     }
 
     /// <summary>Resumes failovers if a restore has failed, and ends the former history if it has succeeded.</summary>

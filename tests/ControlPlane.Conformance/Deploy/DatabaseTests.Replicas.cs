@@ -175,7 +175,7 @@ public sealed partial class DatabaseTests
         await RunAsync("kubectl scale statefulset shop-postgres --replicas 1");
         await PrintsAsync($"kubectl exec shop-postgres-0 -- {Psql} -c 'select pg_is_in_recovery()'", @"^t\z");
         Assert.Contains("nothing was deleted", await RunAsync("controlplane app db rebuild postgres b", 1));
-        await RunAsync("controlplane app db restore postgres");
+        Assert.Contains("rebuild postgres MEMBER", await RunAsync("controlplane app db restore postgres"));
         await EveryMemberHasAsync("1,2");
         await RunAsync("kubectl exec shop-postgres-b-0 -- ls /data/replaced/global/pg_control");
     }
