@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -18,6 +19,9 @@ namespace ControlPlane.Apps.Operations;
 /// </summary>
 internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, bool hasTimestamps)
 {
+    // Half of the searches that a node runs for one namespace.
+    private const int ParallelReadsMax = 8;
+
     private static readonly string[] BuiltInSources =
         [HistoryQuery.Router, HistoryQuery.Deploy, ProcessSettings.Run, "build"];
 
@@ -27,8 +31,7 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
 
     public async Task PrintAsync(CancellationToken stop)
     {
-        var reader = new AppLogReader(app.Store, new LogHistoryClient(app.Cluster.Connection));
-        var printer = new HistoryPrinter(app.Terminal, reader.ReadAsync, hasTimestamps)
+        var printer = new HistoryPrinter(app.Terminal, ReadAsync, hasTimestamps)
         {
             OnOldNodes = nodes => OpenPodsAsync(nodes, stop),
             OnEmpty = () => RequireSourceAsync(stop),
@@ -45,6 +48,67 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
                 await OpenPodsAsync(null, stop);
                 return !follows;
             }, TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+        }
+    }
+
+    private IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop)
+    {
+        var reader = new AppLogReader(app.Store, new LogHistoryClient(app.Cluster.Connection));
+        var lines = reader.ReadAsync(wanted, stop);
+        return wanted is { Tail: > 0, Since: null, Until: null, Grep: null } ? AddPodTailsAsync(lines, stop) : lines;
+    }
+
+    // Outside a search, each existing pod gets the whole tail, so that a busy pod does not hide a quiet one.
+    private async IAsyncEnumerable<HistoryLine> AddPodTailsAsync(
+        IAsyncEnumerable<HistoryLine> source, [EnumeratorCancellation] CancellationToken stop)
+    {
+        var records = await source.ToListAsync(stop);
+        var merged = records.FindAll(line => !line.IsNotice);
+        if (merged.Count >= query.Tail)
+        {
+            var logs = merged.ToLookup(line => line.Log);
+            var tails = await ReadPodTailsAsync(merged[^1].Time.AddTicks(1), stop);
+            var earlier = tails.Where(line => !(line.Offset >= logs[line.Log].FirstOrDefault()?.Offset));
+            foreach (var line in earlier.OrderBy(one => one.Time).ThenBy(one => one.Offset)) yield return line;
+        }
+
+        foreach (var line in records) yield return line;
+    }
+
+    private async Task<List<HistoryLine>> ReadPodTailsAsync(DateTimeOffset until, CancellationToken stop)
+    {
+        var lines = new List<HistoryLine>();
+        try
+        {
+            foreach (var batch in (await ContainersAsync(stop)).Chunk(ParallelReadsMax))
+            {
+                var tails = await Task.WhenAll(batch.Select(one => ReadTailAsync(one.Pod, one.Status)));
+                lines.AddRange(tails.SelectMany(tail => tail));
+            }
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            // The merged lines need no permission to list pods.
+        }
+
+        return lines;
+
+        async Task<List<HistoryLine>> ReadTailAsync(Pod pod, ContainerStatus status)
+        {
+            var own = new HistoryQuery(app.Store.Namespace)
+            {
+                App = app.Store.Name,
+                Source = status.Name,
+                Owner = $"Pod/{pod.Metadata.Name}",
+                Container = status.Name,
+                Until = until,
+
+                // The line that reports the exit does not count.
+                Tail = query.Tail + 1,
+            };
+            var newestFirst = await new LogHistoryClient(app.Cluster.Connection).ReadAsync(own, stop).ToListAsync(stop);
+            var left = query.Tail;
+            return newestFirst.FindAll(line => line.Kind != HistoryKind.Output || left-- > 0);
         }
     }
 

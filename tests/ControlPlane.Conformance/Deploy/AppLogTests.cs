@@ -43,6 +43,7 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Matches(@"\| it's \$HOME\n.* \* Container run exited with code 0", await RunAsync($"logs {job} --all"));
         Assert.Equal("", await RunAsync($"logs {job} --grep absent"));
         Assert.Contains("not found", await RunAsync("logs job/misspelled --all", 1));
+        Assert.Contains("| migrating 0\n", await RunAsync("app logs -a shop --tail 1"));
 
         await using var interrupted = Start("app config set -a shop STEP=1000");
         await interrupted.WaitForLineAsync("release: running", Timeout);

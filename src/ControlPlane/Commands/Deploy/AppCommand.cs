@@ -155,7 +155,7 @@ internal sealed class AppCommand(Terminal terminal)
         var follow = new Option<bool>("--follow", "-f") { Description = "Keep printing, also from new pods" };
         var tail = new Option<uint?>("--tail")
         {
-            Description = "Show only the last N lines (default: 100, or all with --since)",
+            Description = "Lines per pod, or in all for a search (default: 100, or all with --since)",
             HelpName = "N",
         };
         var command = new Command("logs", "Print the app's log, including earlier pods.") { process, follow, tail };
