@@ -60,7 +60,7 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         var gone = BlocksOf("A host is gone", 4);
         await Hosts.DestroyAsync(3);
         await RunAsync(gone[0]);
-        await UntilAsync(1, BlocksOf("Recover from a bad day", 1)[0], @"shop\.volume-uploads.*host-3");
+        await UntilAsync(1, BlocksOf("Recover from a bad day", 1)[0], "uploads is on a node that was deleted");
         await RunAsync(gone[1]);
         await AssertDataAsync();
 
