@@ -37,8 +37,7 @@ internal sealed class RestoreSteps(SetupState host, Terminal terminal)
                 + $"empty host, or run `controlplane uninstall` and move {SetupState.Root} away");
         }
 
-        // An interrupted restore wrote them, and no server has run on them.
-        foreach (var directory in existing) Directory.Delete(directory, recursive: true);
+        if (existing.Count > 0) SetAside(existing);
         var restoring = (host with { Backup = request.Backup, IsRestoring = true, MovedFrom = null }).Save();
         await restore.RunAsync(request.Backup, request.Identity, stop);
         terminal.Out.WriteLine($"Restored {request.Backup}");
@@ -59,6 +58,19 @@ internal sealed class RestoreSteps(SetupState host, Terminal terminal)
             await admin.Client.DeleteIfExistsAsync(new ResourceKey(Node.Resource, null, name), stop);
             terminal.Out.WriteLine($"Deleted the lost node {name}; its claims need a restore");
         }
+    }
+
+    // Most likely an interrupted restore wrote them, but an administrator may have restored there by hand since.
+    private void SetAside(List<string> directories)
+    {
+        var kept = Path.Combine(SetupState.ServerDirectory, $"unfinished-{Guid.NewGuid()}");
+        AtomicFile.CreateDirectory(kept);
+        foreach (var directory in directories)
+        {
+            AtomicFile.PublishDirectory(directory, Path.Combine(kept, Path.GetFileName(directory)));
+        }
+
+        terminal.Out.WriteLine($"Moved the files of the last attempt to {kept}; delete it once the cluster is healthy");
     }
 
     private BackupRestore Prepare(RestoreRequest request)

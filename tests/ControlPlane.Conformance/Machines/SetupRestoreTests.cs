@@ -25,6 +25,7 @@ public sealed class SetupRestoreTests(ITestOutputHelper output) : RentedHosts(ou
         await Hosts.OkAsync(2, "cd /var/lib/controlplane/server; mkdir -p registry store restore-1");
         Assert.Contains("Restored", await Hosts.FailsAsync(2, $"touch /run/interrupt; {restore} backup.key"));
         Assert.Matches("(?s)Deleted the lost node host-1.*Ready: host-1", await Hosts.OkAsync(2, "controlplane setup"));
+        Assert.Contains("store", await Hosts.OkAsync(2, "ls /var/lib/controlplane/server/unfinished-*"));
 
         var secrets = await Hosts.OkAsync(2, $$"""
             {{Admin}}echo '{apiVersion: v1, kind: Secret, metadata: {name: later} }' | controlplane apply -f -
