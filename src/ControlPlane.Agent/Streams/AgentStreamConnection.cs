@@ -275,7 +275,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                     rejection = new(500, "InternalError", $"{operation}: {exception.Message}");
                 }
 
-                await SendAsync(new() { End = new(id, rejection) }, open.Token);
+                // A reader that has its last line closes the request now. Canceling this send would abort the stream.
+                await SendAsync(new() { End = new(id, rejection) }, _ending.Token);
             }
             catch (Exception exception)
                 when (exception is OperationCanceledException or WebSocketException or ObjectDisposedException)

@@ -45,6 +45,15 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("not found", await RunAsync("logs job/misspelled --all", 1));
         Assert.Contains("| migrating 0\n", await RunAsync("app logs -a shop --tail 1"));
 
+        // The server closes a tail's request while the agent ends it, which must not cut the agent's stream.
+        for (var round = 0; round < 30; round++)
+        {
+            Assert.DoesNotContain("MissingNode",
+                await kubectl.OkAsync("get", "--raw", "/controlplane/v1/log-history?namespace=team&tailLines=1"));
+        }
+
+        Assert.DoesNotContain("('Aborted')", _pool.Output);
+
         await using var interrupted = Start("app config set -a shop STEP=1000");
         await interrupted.WaitForLineAsync("release: running", Timeout);
         interrupted.Interrupt();
