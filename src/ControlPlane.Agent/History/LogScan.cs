@@ -71,7 +71,10 @@ internal sealed class LogScan(StoredLog log, LogSource? source, HistoryQuery que
 
         // An unfinished line is complete only when its container has exited.
         if (log.To is null || log.Pod is null || end < file.Length) yield break;
-        while (lines.TryFlush(out var rest)) yield return Match(lines, rest, ++end);
+
+        // The other stream may have gone on, and times must not decrease.
+        var lastAt = file.ChunkAt(end - 1).Time;
+        while (lines.TryFlush(out var rest)) yield return Match(lines, rest with { Time = lastAt ?? rest.Time }, ++end);
     }
 
     private IEnumerable<HistoryLine?> Backward(LogSource file, long start, long end)

@@ -52,6 +52,19 @@ public sealed class HistorySearchTests : IDisposable
     }
 
     [Fact]
+    public void An_unfinished_line_is_not_older_than_the_lines_before_it()
+    {
+        var log = new TwoStreamLog(_data["run"]);
+        log.Write("Applying 0007...", isStderr: false);
+        log.Write("Traceback\n", isStderr: true);
+        _store.Add(new("id", "team", Start) { Pod = "p", From = Start, To = Start.AddHours(1) }, _data["run"]);
+
+        var lines = Read(All);
+        Assert.Equal(["Traceback", "Applying 0007..."], lines.Select(line => line.Text));
+        Assert.Equal(lines[0].Time, lines[1].Time);
+    }
+
+    [Fact]
     public void Sources_merge_by_time_after_a_restart_and_metrics_stay_apart()
     {
         _store.Append("team", "shop", "a", [(Start.AddSeconds(-1), "early"), (Start, "1"), (Start.AddHours(2), "3")]);
