@@ -16,6 +16,9 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
 
+    // A server that has just started lists the others as unreachable until they have connected to it.
+    private static readonly TimeSpan PartnerWait = TimeSpan.FromSeconds(15);
+
     /// <summary>Adds the server as a learner, once it is known to reach the others.</summary>
     /// <returns>The value of its <c>--join</c>.</returns>
     public Task<string> AddAsync(CancellationToken stop) =>
@@ -50,10 +53,12 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
     /// <summary>Promotes the server once it has caught up, unless it has to wait for a third.</summary>
     public async Task PromoteAsync(CancellationToken stop)
     {
+        var started = TimeProvider.System.GetTimestamp();
         try
         {
             await Retries.WhileAsync(
-                () => TryPromoteAsync(stop), MemberApi.MayBeTemporary, RetryInterval, timeout, stop);
+                () => TryPromoteAsync(TimeProvider.System.GetElapsedTime(started) < PartnerWait, stop),
+                MemberApi.MayBeTemporary, RetryInterval, timeout + PartnerWait, stop);
         }
         catch (ApiException rejection) when (MemberApi.MayBeTemporary(rejection))
         {
@@ -65,15 +70,23 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
     /// Returns the learners to promote, in order. Two voters stop when either fails, so the second and the third are
     /// promoted together. The caller's own is last, so that its next run completes an interrupted pair. Pure.
     /// </summary>
+    /// <param name="waitsForPartner">Whether an unreachable learner may still turn out to be running.</param>
     /// <exception cref="ApiException">409 if one of them has not caught up.</exception>
-    internal static List<ListedMember> LearnersToPromote(IReadOnlyList<ListedMember> members, ListedMember own)
+    internal static List<ListedMember> LearnersToPromote(
+        IReadOnlyList<ListedMember> members, ListedMember own, bool waitsForPartner)
     {
         if (!own.IsLearner) return [];
         if (own.State != ListedMember.Reachable) throw ApiErrors.NotNow($"{own.Name} is {own.State}");
         if (members.Count(member => !member.IsLearner) > 1) return [own];
         var partner = members.Where(one => one.IsLearner && one.Id != own.Id && one.State == ListedMember.Reachable)
             .MinBy(one => one.MissingBlobs ?? 0);
-        if (partner is null) return [];
+        if (partner is null)
+        {
+            var silent = members.FirstOrDefault(one => one.IsLearner && one.State == ListedMember.Unreachable);
+            if (waitsForPartner && silent is not null) throw ApiErrors.NotNow($"{silent.Name} is {silent.State}");
+            return [];
+        }
+
         List<ListedMember> pair = [partner, own];
         return pair.Find(one => one.MissingBlobs > 0) is { } behind
             ? throw ApiErrors.NotNow($"{behind.Name} lacks {behind.MissingBlobs} image blobs") : pair;
@@ -115,12 +128,12 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         return MemberApi.JoinListOf(listing);
     }
 
-    private async Task<ListedMember> TryPromoteAsync(CancellationToken stop)
+    private async Task<ListedMember> TryPromoteAsync(bool waitsForPartner, CancellationToken stop)
     {
         var members = (await MemberApi.ListAsync(cluster, terminal, withBlobs: true, stop)).Members;
         var own = members.FirstOrDefault(member => member.Name == host.Name)
             ?? throw ApiErrors.NotNow($"the cluster has no server {host.Name}");
-        var learners = LearnersToPromote(members, own);
+        var learners = LearnersToPromote(members, own, waitsForPartner);
         if (own.IsLearner && learners.Count == 0)
         {
             terminal.Out.WriteLine($"{host.Name} stays a learner until a third server joins, because a cluster of two "

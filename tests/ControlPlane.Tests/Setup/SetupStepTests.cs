@@ -12,7 +12,9 @@ public sealed class SetupStepTests
     // One word for each member, named a, b, c and so on: voter or learner, then ! if down, or ? if it lacks blobs.
     [Theory]
     [InlineData("v l", "")]
-    [InlineData("v l! l", "")]
+    [InlineData("v l! l", null)]
+    [InlineData("v l! l", "", false)]
+    [InlineData("v l! l l", "cd")]
     [InlineData("v l l", "bc")]
     [InlineData("v l? l l", "cd")]
     [InlineData("v v l", "c")]
@@ -21,11 +23,12 @@ public sealed class SetupStepTests
     [InlineData("v l? l", null)]
     [InlineData("v l l?", null)]
     [InlineData("v l l!", null)]
-    public void The_last_server_is_promoted_when_it_has_caught_up_but_never_as_the_second(string all, string? expected)
+    public void The_last_server_is_promoted_when_it_has_caught_up_but_never_as_the_second(
+        string all, string? expected, bool waitsForPartner = true)
     {
         var members = MembersOf(all);
-        string Promote() =>
-            string.Concat(ServerMembership.LearnersToPromote(members, members[^1]).Select(one => one.Name));
+        string Promote() => string.Concat(
+            ServerMembership.LearnersToPromote(members, members[^1], waitsForPartner).Select(one => one.Name));
         if (expected is null) Assert.Equal(409, Assert.Throws<ApiException>(Promote).Status.Code);
         else Assert.Equal(expected, Promote());
     }
