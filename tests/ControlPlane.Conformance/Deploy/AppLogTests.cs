@@ -62,7 +62,10 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
 
         var log = await UntilLoggedAsync("ran out of memory (OOMKilled, limit 32Mi) and exited with code 137");
         Assert.Matches(@"(?s)shop-build-\w+ \| compiling.*\| migrating\n.*line 1\n.*deploy \* Released v1 by dana: "
-            + @"Deploy.*Container worker was stopped and exited with code 0.*Released v2", log);
+            + "Deploy.*Released v2", log);
+
+        // A release is listed at the end of its second, in which the next can already have stopped the worker.
+        Assert.Matches("(?s)migrating 0.*Container worker was stopped and exited with code 0.*Released v2", log);
         Assert.Equal(2, CountWholeRuns(log));
         Assert.Matches(@"^shop-release-\w+ \| 2\S+Z migrating 0\n$",
             await RunAsync("app logs -a shop release --timestamps --tail 1 --grep MIGRATING~0"));

@@ -305,6 +305,8 @@ public sealed class WatchTests : IAsyncLifetime
         var seen = new int[watches + 1, transactions + 1];
         for (var left = watches; left > 0;)
         {
+            // The deadline is for a stall. All the events together can take longer on a busy host.
+            _deadline.CancelAfter(Deadline);
             var response = await NextAsync(call);
             foreach (var one in response.Events) seen[response.WatchId, one.Kv.ModRevision]++;
             // Responses contain complete revisions, so the last revision's response finishes this watch.
