@@ -67,9 +67,11 @@ public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(outpu
     private async Task UntilProxiesRunAsync(string binary)
     {
         await RunAsync("kubectl rollout status -n kube-system daemonset/controlplane-ingress");
-        var compare = $"""
-            for id in $(ss -Hltnp sport 80 | grep -Po 'pid=\K\d+'); do cmp /proc/$id/exe '{binary}' && echo same; done
-            """;
+
+        // A managed proxy is the argument of `dotnet`.
+        var files = File.Exists($"{binary}.dll")
+            ? $"/proc/$id/root$(cut -d '' -f 2 /proc/$id/cmdline) '{binary}.dll'" : $"/proc/$id/exe '{binary}'";
+        var compare = $@"for id in $(ss -Hltnp sport 80 | grep -Po 'pid=\K\d+'); do cmp {files} && echo same; done";
         for (var host = 1; host <= 3; host++) await UntilAsync(host, compare, "^same\n$");
     }
 }
