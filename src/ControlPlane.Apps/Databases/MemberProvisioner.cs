@@ -75,6 +75,12 @@ internal sealed class MemberProvisioner(MemberGroup group, AppDatabase database)
     {
         var recovery = new MemberRecovery(group);
         await recovery.SettleRestoreAsync();
+        foreach (var member in DatabaseMembers.Added)
+        {
+            await new ReplacedData(group)
+                .RequireNoneAsync(member, "first run `controlplane app db undo postgres restore --discard`");
+        }
+
         if (await group.State.FindSeedAsync() is null)
         {
             await group.SwitchToFirstAsync();

@@ -20,10 +20,12 @@ internal sealed class MemberRecovery(MemberGroup group)
 
     private readonly MemberObjects _objects = group.Objects;
     private readonly CancellationToken _stop = group.Stop;
+    private readonly ReplacedData _replaced = new(group);
 
     /// <summary>Gives a member an empty volume on any free node, and copies the primary's data to it.</summary>
+    /// <param name="discardsReplaced">Whether the member's data from before a restore may go too.</param>
     /// <param name="confirm">Called before anything changes.</param>
-    public async Task RebuildAsync(string member, Func<Task> confirm)
+    public async Task RebuildAsync(string member, bool discardsReplaced, Func<Task> confirm)
     {
         // The next command would take a new volume for the restored one, and copy it over the primary's data.
         if (member == First && await group.State.FindRestoreAsync() is not null)
@@ -33,13 +35,7 @@ internal sealed class MemberRecovery(MemberGroup group)
         }
 
         await RequireOtherPrimaryAsync(member);
-        var previous = group.Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(_objects.Claim));
-        if (member == First && await group.Store.Client.FindAsync(previous, _stop) is not null)
-        {
-            throw new UserException("this would also delete the data from before the last restore; first run "
-                + "`controlplane app db undo postgres restore --discard`");
-        }
-
+        if (!discardsReplaced) await RequireNoReplacedDataAsync(member);
         var asking = Task.Run(confirm, _stop);
         await group.KeepLockDuringAsync(asking);
         await asking;
@@ -67,10 +63,7 @@ internal sealed class MemberRecovery(MemberGroup group)
     {
         await SettleRestoreAsync();
         if (await group.FindPrimaryAsync() is not null) await group.SwitchToFirstAsync();
-
-        // Without failovers, the volume that the restore keeps has every row up to the primary's stop.
-        await group.State.SetRestoreAsync(await VolumeAsync());
-        var hasAllRows = await group.HasAllRowsAsync(First);
+        var hasAllRows = await SuspendFailoversAsync();
         var replacing = replace();
         await group.KeepLockDuringAsync(replacing);
         await SettleRestoreAsync(hasAllRows);
@@ -80,7 +73,7 @@ internal sealed class MemberRecovery(MemberGroup group)
         await ResumeAsync(set => set!, waitsForCopies: hasAllRows);
         if (hasAllRows) return;
         group.Context.Error.WriteLine("warning: writes wait until member b or c has copied the data; see `controlplane "
-            + $"app status`. For each whose node or disk is lost, run: {_objects.RebuildCommandOf("MEMBER")}");
+            + $"app status`. For each whose node or disk is lost, run: {_objects.RebuildCommandOf("MEMBER --discard")}");
     }
 
     /// <summary>Starts the first member of a new history, if one is due, and then any missing standby.</summary>
@@ -119,9 +112,11 @@ internal sealed class MemberRecovery(MemberGroup group)
 
         await group.StopStandbysAsync();
         var leader = await group.State.FindLeaderAsync();
-        if (hasAllRows && (leader is null || leader == _objects.PodOf(First)))
+        var areRedundant = hasAllRows && (leader is null || leader == _objects.PodOf(First));
+        foreach (var member in DatabaseMembers.Added)
         {
-            foreach (var member in DatabaseMembers.Added) await group.DeleteDataAsync(member);
+            if (!areRedundant) await _replaced.KeepAsync(member);
+            else if (!await _replaced.IsKeptAsync(member)) await group.DeleteDataAsync(member);
         }
 
         // No Patroni may write to the ConfigMaps during the reset.
@@ -141,8 +136,34 @@ internal sealed class MemberRecovery(MemberGroup group)
             return set;
         }, _stop);
 
+    /// <summary>Without failovers, the volume that a restore keeps has every row up to the primary's stop.</summary>
+    /// <returns>Whether the first member is the primary.</returns>
+    private async Task<bool> SuspendFailoversAsync()
+    {
+        await group.State.SetRestoreAsync(await VolumeAsync());
+        try
+        {
+            return await group.HasAllRowsAsync(First);
+        }
+        catch (Exception failure) when (failure is UserException or ApiException)
+        {
+            // The primary's host may just have died.
+            await group.State.SetRestoreAsync(null);
+            throw;
+        }
+    }
+
     private async Task<string> VolumeAsync() =>
         (await group.Store.Client.GetAsync(group.ClaimKeyOf(First), _stop)).ToDocument().Text("spec", "volumeName");
+
+    private async Task RequireNoReplacedDataAsync(string member)
+    {
+        await _replaced.RequireNoneAsync(member, "add --discard");
+        var previous = group.Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(_objects.Claim));
+        if (member != First || await group.Store.Client.FindAsync(previous, _stop) is null) return;
+        throw new UserException($"nothing was deleted: the claim {previous.Name}, with the data from before the last "
+            + "restore, would go too. If that is lost or no longer needed, add --discard");
+    }
 
     private async Task<string> RequireOtherPrimaryAsync(string member)
     {

@@ -9,6 +9,8 @@ internal static class DatabaseMemberScripts
 
     public static string PreStop => Join("patroni", "member-pre-stop");
 
+    public static string Discard => Join("member-discard");
+
     public static string Switchover => Join("patroni", "switchover");
 
     public static string IsPrimary => Join("patroni", "is-primary");

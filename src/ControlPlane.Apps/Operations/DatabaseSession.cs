@@ -145,7 +145,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     }
 
     /// <param name="confirm">Called before anything changes.</param>
-    public async Task RebuildAsync(string member, Func<Task> confirm, CancellationToken stop)
+    public async Task RebuildAsync(string member, bool discardsReplaced, Func<Task> confirm, CancellationToken stop)
     {
         if (!DatabaseMembers.All.Contains(member))
         {
@@ -157,7 +157,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
             throw new UserException($"{Engine.Name} has no replicas to copy from; use `controlplane app db restore`");
         }
 
-        await RecoverAsync(Members, recovery => recovery.RebuildAsync(member, confirm), stop);
+        await RecoverAsync(Members, recovery => recovery.RebuildAsync(member, discardsReplaced, confirm), stop);
         App.Terminal.Out.WriteLine($"Rebuilt member {member}");
     }
 
@@ -189,8 +189,13 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         $"controlplane app db undo {Engine.Name} {step} -a {Store.Name} -n {Store.Namespace}";
 
     /// <summary>Deletes the data from before the last restore.</summary>
-    public Task DiscardPreviousAsync(CancellationToken stop) =>
-        Store.DeleteAsync(Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Claim)), stop);
+    public async Task DiscardPreviousAsync(CancellationToken stop)
+    {
+        await Store.DeleteAsync(Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Claim)), stop);
+        if (Members is null) return;
+        await WithLockAsync(
+            (context, held) => new ReplacedData(new MemberGroup(context, held, Members, stop)).DiscardAsync(), stop);
+    }
 
     public Task BackUpAsync(CancellationToken stop) => BackUpAsync(Store, Engine, App.Terminal, stop);
 

@@ -177,7 +177,58 @@ public sealed partial class DatabaseTests
         Assert.Contains("nothing was deleted", await RunAsync("controlplane app db rebuild postgres b", 1));
         Assert.Contains("rebuild postgres MEMBER", await RunAsync("controlplane app db restore postgres"));
         await EveryMemberHasAsync("1,2");
-        await RunAsync("kubectl exec shop-postgres-b-0 -- ls /data/replaced/global/pg_control");
+        await KeepTheThirdRowUntilItIsDiscardedAsync();
+    }
+
+    private async Task KeepTheThirdRowUntilItIsDiscardedAsync()
+    {
+        await AllMembersAsync();
+        var one = Three.Replace("replicas: 3", "replicas: 1");
+        Assert.Contains("add --discard", await RunAsync("controlplane app db rebuild postgres b", 1));
+        Assert.Contains("the only copy of some rows", await DeployAsync(one, 1));
+        await RunAsync("controlplane app db undo postgres restore");
+        await RunAsync("controlplane app db rebuild postgres c --discard");
+        Assert.Contains("\"1,2,3\"", await RunAsync($"""
+            echo '{Numbers}' | kubectl exec -i shop-postgres-b-0 -- sh -ec 'set -- /data/replaced/*
+              cp -a $1 /data/copy; rm -f /data/copy/standby.signal /data/copy/postmaster.pid; chmod 700 /data/copy
+              /usr/lib/postgresql/17/bin/postgres --single -D /data/copy app'
+            """));
+
+        await RunAsync("controlplane app db undo postgres restore --discard");
+        await RunAsync("kubectl exec shop-postgres-b-0 -- test ! -e /data/replaced");
+        await DeployAsync(one);
+        Assert.Equal("1,2", await SqlAsync(Numbers));
+    }
+
+    [SlowFact(budgetSeconds: 900)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "replicas")]
+    public async Task Replicas_finish_an_interrupted_restore()
+    {
+        await StartReplicasAsync(machineCount: 3);
+        await SetUpBackupsAsync();
+        await DeployAsOwnerAsync(Three);
+        await SqlAsync("create table t as select 1 n");
+        await RunAsync("controlplane app db backup postgres");
+        await SqlAsync("insert into t values (2)");
+        await RunAsync("""
+            controlplane app db restore postgres &
+            until kubectl get volumerestores -o name | grep -q .; do sleep 0.1; done; kill -KILL $!
+            """);
+        await PrintsAsync("sleep 1; kubectl get volumerestores -o jsonpath={..completionTime}", "Z");
+        await PrintsAsync("sleep 1; controlplane app db rebuild postgres a 2>&1 || true", "unfinished restore");
+
+        await RunAsync("controlplane app db restart postgres");
+        await EveryMemberHasAsync("1");
+        await RunAsync("controlplane app db undo postgres restore");
+        await EveryMemberHasAsync("1,2");
+
+        // A restore that finds the primary dead must not keep a standby from taking over.
+        await PrintsAsync("sleep 1; kubectl get cm shop-postgres-sync -o jsonpath={..sync_standby}", "b-0,.*c-0");
+        _pool.CutPower(await NodeAsync());
+        await RunAsync("controlplane app db undo postgres restore --timeout 5s", 1);
+        await PrintsAsync($"sleep 1; {Primary} -o name", @"^pod/shop-postgres-[bc]-0\z");
+        await SqlAsync("insert into t values (3)");
     }
 
     private async Task StartReplicasAsync(int machineCount)

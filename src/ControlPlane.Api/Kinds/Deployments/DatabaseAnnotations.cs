@@ -8,4 +8,7 @@ internal static class DatabaseAnnotations
 
     /// <summary>On a PostgreSQL claim: "false" if the role <c>app</c> is no superuser by default.</summary>
     public const string Superuser = "controlplane.dev/database-superuser";
+
+    /// <summary>On a standby's claim: the time until which it keeps data that a restore has replaced.</summary>
+    public const string KeptUntil = "controlplane.dev/database-kept-until";
 }

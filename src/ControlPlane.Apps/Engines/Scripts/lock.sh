@@ -1,7 +1,7 @@
 #!/bin/sh -e
 # Precedes a start script. The server inherits the lock, and the kernel releases it when its last process exits.
 command -v flock >/dev/null || { echo 'the image has no flock; set an image with util-linux or BusyBox'; exit 1; }
-# Under the scripts of 0.4, a killed client can have left an import weeks ago.
+# A volume without the lock file can hold the stale import of a killed client.
 if [ ! -e server.lock ] && [ -e imported.rdb ]; then mv imported.rdb abandoned.rdb; fi
 exec 9>>server.lock
 flock -n 9 || { echo 'waiting: another pod has this volume, and a database can have only one replica'; flock 9; }

@@ -16,7 +16,7 @@ seed() {
 }
 if [ "`cat history-id 2>/dev/null`" != "$HISTORY_ID" ]; then
   if [ "$POD_NAME" != "$SCOPE-0" ]; then
-    if [ -e pgdata ]; then discard replaced; touch pgdata; mv pgdata replaced; fi
+    if [ -e pgdata ]; then mkdir -p replaced; touch pgdata; mv pgdata "replaced/`date -u +%Y%m%dT%H%M%SZ`"; fi
   elif [ "$SEED_ID" = "$HISTORY_ID" ]; then
     seed
   elif [ -e pgdata ]; then
@@ -120,7 +120,9 @@ copy_if_left_behind() {
   stuck_at=$position
 }
 maintain() {
-  if is_older replaced "$RETENTION_MINUTES"; then discard replaced; fi
+  for old in replaced/*; do
+    if is_older "$old" "$RETENTION_MINUTES"; then discard "$old"; fi
+  done
   if is_primary; then tidy; return; fi
   # Only the primary's volume has the time of an import.
   touch last-import

@@ -154,16 +154,17 @@ internal sealed class DatabaseCommand(
     private Command Rebuild()
     {
         var member = new Argument<string>("MEMBER") { Description = "a, b or c" };
+        var discard = new Option<bool>("--discard") { Description = "Also delete its data from before a restore" };
         var confirmation = new Confirmation(terminal);
         var command = new Command("rebuild", "Replace a replica whose node or disk is lost with a new copy.")
         {
-            _engine, member, confirmation.Option,
+            _engine, member, discard, confirmation.Option,
         };
         return Define(command, (database, parsed, stop) =>
         {
             var name = parsed.GetValue(member)!;
-            return database.RebuildAsync(
-                name, () => confirmation.RequireAsync(parsed, $"the volume of member {name}", stop), stop);
+            return database.RebuildAsync(name, parsed.GetValue(discard),
+                () => confirmation.RequireAsync(parsed, $"the volume of member {name}", stop), stop);
         });
     }
 
