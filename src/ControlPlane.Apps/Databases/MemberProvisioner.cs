@@ -75,10 +75,12 @@ internal sealed class MemberProvisioner(MemberGroup group, AppDatabase database)
     {
         var recovery = new MemberRecovery(group);
         await recovery.SettleRestoreAsync();
-        foreach (var member in DatabaseMembers.Added)
+        if (await new ReplacedData(group).IsAnyKeptAsync())
         {
-            await new ReplacedData(group)
-                .RequireNoneAsync(member, "first run `controlplane app db undo postgres restore --discard`");
+            // Settling a restore has stopped the standbys, which writes need.
+            await recovery.ResumeAsync(set => set!, waitsForCopies: false);
+            throw ReplacedData.Refusal("a standby", "delete all that the restore has replaced: controlplane app db "
+                + $"undo postgres restore --discard -a {group.Objects.App} -n {group.Objects.Namespace}");
         }
 
         if (await group.State.FindSeedAsync() is null)

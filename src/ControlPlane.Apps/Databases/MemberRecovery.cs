@@ -69,9 +69,10 @@ internal sealed class MemberRecovery(MemberGroup group)
         await SettleRestoreAsync(hasAllRows);
         await replacing;
 
-        // Without a primary, the standbys have kept their claims, whose volumes may be lost.
-        await ResumeAsync(set => set!, waitsForCopies: hasAllRows);
-        if (hasAllRows) return;
+        // The volume of a standby that has kept its claim may be lost.
+        var areNew = !await _replaced.IsAnyKeptAsync();
+        await ResumeAsync(set => set!, waitsForCopies: areNew);
+        if (areNew) return;
         group.Context.Error.WriteLine("warning: writes wait until member b or c has copied the data; see `controlplane "
             + $"app status`. For each whose node or disk is lost, run: {_objects.RebuildCommandOf("MEMBER --discard")}");
     }
@@ -158,11 +159,10 @@ internal sealed class MemberRecovery(MemberGroup group)
 
     private async Task RequireNoReplacedDataAsync(string member)
     {
-        await _replaced.RequireNoneAsync(member, "add --discard");
         var previous = group.Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(_objects.Claim));
-        if (member != First || await group.Store.Client.FindAsync(previous, _stop) is null) return;
-        throw new UserException($"nothing was deleted: the claim {previous.Name}, with the data from before the last "
-            + "restore, would go too. If that is lost or no longer needed, add --discard");
+        var isKept = member == First ? await group.Store.Client.FindAsync(previous, _stop) is not null
+            : await _replaced.IsKeptAsync(member);
+        if (isKept) throw ReplacedData.Refusal($"member {member}", "add --discard");
     }
 
     private async Task<string> RequireOtherPrimaryAsync(string member)

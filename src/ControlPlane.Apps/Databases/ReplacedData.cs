@@ -28,13 +28,20 @@ internal sealed class ReplacedData(MemberGroup group)
         return Timestamps.TryParse(until, out var end) && end > Now;
     }
 
-    /// <param name="remedy">How to delete the data on purpose.</param>
-    public async Task RequireNoneAsync(string member, string remedy)
+    public async Task<bool> IsAnyKeptAsync()
     {
-        if (!await IsKeptAsync(member)) return;
-        throw new UserException($"nothing was deleted: member {member} keeps its data from before a restore, which "
-            + $"may have the only copy of some rows. If that is lost or no longer needed, {remedy}");
+        foreach (var member in DatabaseMembers.Added)
+        {
+            if (await IsKeptAsync(member)) return true;
+        }
+
+        return false;
     }
+
+    /// <param name="remedy">How to delete the data on purpose.</param>
+    public static UserException Refusal(string holder, string remedy) =>
+        new($"nothing was deleted: {holder} keeps data from before a restore, which may have the only copy of some "
+            + $"rows. If that is lost or no longer needed, {remedy}");
 
     /// <summary>A member that is down frees the space only when the data expires.</summary>
     public async Task DiscardAsync()

@@ -189,13 +189,11 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         $"controlplane app db undo {Engine.Name} {step} -a {Store.Name} -n {Store.Namespace}";
 
     /// <summary>Deletes the data from before the last restore.</summary>
-    public async Task DiscardPreviousAsync(CancellationToken stop)
+    public Task DiscardPreviousAsync(CancellationToken stop) => WithLockAsync(async (context, held) =>
     {
         await Store.DeleteAsync(Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Claim)), stop);
-        if (Members is null) return;
-        await WithLockAsync(
-            (context, held) => new ReplacedData(new MemberGroup(context, held, Members, stop)).DiscardAsync(), stop);
-    }
+        if (Members is not null) await new ReplacedData(new MemberGroup(context, held, Members, stop)).DiscardAsync();
+    }, stop);
 
     public Task BackUpAsync(CancellationToken stop) => BackUpAsync(Store, Engine, App.Terminal, stop);
 

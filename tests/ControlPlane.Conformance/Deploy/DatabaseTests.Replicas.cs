@@ -188,6 +188,7 @@ public sealed partial class DatabaseTests
         Assert.Contains("the only copy of some rows", await DeployAsync(one, 1));
         await RunAsync("controlplane app db undo postgres restore");
         await RunAsync("controlplane app db rebuild postgres c --discard");
+        await AllMembersAsync();
         Assert.Contains("\"1,2,3\"", await RunAsync($"""
             echo '{Numbers}' | kubectl exec -i shop-postgres-b-0 -- sh -ec 'set -- /data/replaced/*
               cp -a $1 /data/copy; rm -f /data/copy/standby.signal /data/copy/postmaster.pid; chmod 700 /data/copy
@@ -218,8 +219,9 @@ public sealed partial class DatabaseTests
         await PrintsAsync("sleep 1; kubectl get volumerestores -o jsonpath={..completionTime}", "Z");
         await PrintsAsync("sleep 1; controlplane app db rebuild postgres a 2>&1 || true", "unfinished restore");
 
-        await RunAsync("controlplane app db restart postgres");
-        await EveryMemberHasAsync("1");
+        Assert.Contains("the only copy", await DeployAsync(Three.Replace("replicas: 3", "replicas: 1"), 1));
+        await SqlAsync("insert into t values (9)");
+        await EveryMemberHasAsync("1,9");
         await RunAsync("controlplane app db undo postgres restore");
         await EveryMemberHasAsync("1,2");
 
