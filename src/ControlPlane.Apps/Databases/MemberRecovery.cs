@@ -73,8 +73,9 @@ internal sealed class MemberRecovery(MemberGroup group)
         var areNew = !await _replaced.IsAnyKeptAsync();
         await ResumeAsync(set => set!, waitsForCopies: areNew);
         if (areNew) return;
+        var rebuild = _objects.RebuildCommandOf("MEMBER --discard");
         group.Context.Error.WriteLine("warning: writes wait until member b or c has copied the data; see `controlplane "
-            + $"app status`. For each whose node or disk is lost, run: {_objects.RebuildCommandOf("MEMBER --discard")}");
+            + $"app status`. For each whose node or disk is lost, run: {rebuild}");
     }
 
     /// <summary>Starts the first member of a new history, if one is due, and then any missing standby.</summary>

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Apps.Engines;
@@ -16,10 +17,11 @@ namespace ControlPlane.Apps.Databases;
 /// </summary>
 internal sealed class ReplacedData(MemberGroup group)
 {
+    private static readonly TimeSpan Retention = PreviousClaim.RetentionDays * TimeSpan.FromDays(1);
+
     private static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
-    public Task KeepAsync(string member) =>
-        RecordAsync(member, Timestamps.Format(Now.AddDays(PreviousClaim.RetentionDays)));
+    public Task KeepAsync(string member) => RecordAsync(member, Timestamps.Format(Now + Retention));
 
     public async Task<bool> IsKeptAsync(string member)
     {
@@ -49,7 +51,7 @@ internal sealed class ReplacedData(MemberGroup group)
         foreach (var member in DatabaseMembers.Added)
         {
             // A member whose volume is full runs, but is not ready.
-            var isRunning = await group.FindPodAsync(member) is { IsAlive: true, Status.Phase: "Running" };
+            var isRunning = await group.FindPodAsync(member) is { IsAlive: true, Status.Phase: PodPhase.Running };
             if (isRunning) await DeleteFilesAsync(member);
             await RecordAsync(member, until: null);
         }
