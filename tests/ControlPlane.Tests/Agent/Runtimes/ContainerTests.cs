@@ -91,7 +91,7 @@ public abstract class ContainerTests(AgentRuntime runtime) : RuntimeTests(runtim
             containers:
             - script: |
                 until [ -s /dev/shm/pid ] && kill $(cat /dev/shm/pid); do sleep 0.1; done
-                [ $$$$ != 1 ] && [ $(ls -d /proc/[0-9]* | wc -l) -lt 15 ] && echo not init
+                [ $$$$ != 1 ] && [ $(echo /proc/[0-9]* | wc -w) -lt 15 ] && echo not init
                 [ ! -e /proc/1/root/home ]
               securityContext: {capabilities: {add: [SYS_PTRACE]}}
             - {name: other, script: sleep 998 & sleep 999 & echo $! > /dev/shm/pid; wait $! || true}
